@@ -1,6 +1,8 @@
 //! `/console/`: serves the files of the web console, which are part of the program. The console itself is in the
 //! directory `console` of this crate, and uses only the public HTTP API.
 
+use std::sync::Arc;
+
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use axum::{Router, routing};
@@ -24,14 +26,14 @@ const PAGE: &str = "index.html";
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; base-uri 'none'; \
                       form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; connect-src 'self'";
 
-pub(crate) fn routes() -> Router<Gateway> {
+pub(crate) fn routes() -> Router<Arc<Gateway>> {
     // Like all URLs of the console, the target is relative: a proxy may serve the gateway below another path.
     let redirect = routing::get(async || (StatusCode::FOUND, [(LOCATION, "console/")]));
     let files = Router::new().route(PREFIX, routing::get(get)).route("/console/{*name}", routing::get(get));
     files.route("/console", redirect)
 }
 
-async fn get(State(gateway): State<Gateway>, request: Request) -> Result<Response, Problem> {
+async fn get(State(gateway): State<Arc<Gateway>>, request: Request) -> Result<Response, Problem> {
     let (parts, _) = request.into_parts();
     let name = parts.uri.path().strip_prefix(PREFIX).filter(|name| !name.is_empty()).unwrap_or(PAGE);
     let Some((_, content)) = FILES.iter().find(|(known, _)| *known == name) else {

@@ -2,13 +2,13 @@
 
 use std::borrow::Cow;
 use std::hash::{BuildHasher as _, RandomState};
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::ops::Deref;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use axum::extract::{ConnectInfo, FromRequestParts};
-use bytes::Bytes;
+use axum::extract::FromRequestParts;
+use bytes::{BufMut as _, Bytes};
 use http::Version;
 use http::header::{AUTHORIZATION, HeaderMap, HeaderValue};
 use http::request::Parts;
@@ -25,6 +25,7 @@ use crate::caller::clients::CallerClients;
 use crate::caller::permits::{CallerPermit, CallerPermits};
 use crate::caller::tenant::CallerTenant;
 use crate::config::Config;
+use crate::header::{self, decimal::write_decimal};
 use crate::intake::Intake;
 use crate::metrics::exposition::Exposition;
 use crate::middleware::cors::Cors;
@@ -240,36 +241,37 @@ impl Deref for Gateway {
 /// servers use it instead of `State`, whose client sends no credentials of callers.
 pub(crate) struct ForCaller(pub(crate) Gateway);
 
-impl FromRequestParts<Gateway> for ForCaller {
+impl FromRequestParts<Arc<Gateway>> for ForCaller {
     type Rejection = Problem;
 
-    async fn from_request_parts(parts: &mut Parts, gateway: &Gateway) -> Result<ForCaller, Problem> {
-        let mut gateway: Gateway = parts.extensions.remove().unwrap_or_else(|| gateway.clone());
-        if let Some(ConnectInfo(address)) = parts.extensions.get::<ConnectInfo<IpAddr>>() {
-            gateway.client = gateway.client.forwarded_for(*address);
+    async fn from_request_parts(parts: &mut Parts, gateway: &Arc<Gateway>) -> Result<ForCaller, Problem> {
+        let mut gateway = Gateway::clone(parts.extensions.get::<Arc<Gateway>>().unwrap_or(gateway));
+        if let Some(address) = parts.extensions.get().and_then(Connection::peer) {
+            gateway.client = gateway.client.forwarded_for(address.ip());
+            gateway.peer = Some((address, parts.version));
         }
         if let Some(elapsed_ms) = options::parse_in_doubt_ms(&parts.headers)? {
             gateway.client = gateway.client.in_doubt_for(elapsed_ms);
         }
-        gateway.peer = parts.extensions.get().and_then(Connection::peer).map(|address| (address, parts.version));
         Ok(ForCaller(gateway))
     }
 }
 
 /// Generates request ids that are unique across processes and threads: a random number, and a counter.
 struct RequestIds {
-    prefix: u64,
+    prefix: String,
     next_count: AtomicU64,
 }
 
 impl RequestIds {
     fn new() -> RequestIds {
-        RequestIds { prefix: RandomState::new().hash_one(()), next_count: AtomicU64::new(1) }
+        RequestIds { prefix: format!("{:016x}-", RandomState::new().hash_one(())), next_count: AtomicU64::new(1) }
     }
 
     fn next(&self) -> HeaderValue {
-        let count = self.next_count.fetch_add(1, Ordering::Relaxed);
-        let id = format!("{:016x}-{count:x}", self.prefix);
-        HeaderValue::try_from(id).expect("hexadecimal digits are visible ASCII")
+        header::short_value(|id| {
+            id.put_slice(self.prefix.as_bytes());
+            write_decimal(self.next_count.fetch_add(1, Ordering::Relaxed), id);
+        })
     }
 }

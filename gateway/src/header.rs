@@ -1,14 +1,15 @@
-//! The header fields of the API, and `HeaderBlock`, which writes several of them with one allocation for all values.
+//! The header fields of the API, and their values.
 
 pub(crate) mod decimal;
 
-use bytes::{Bytes, BytesMut};
-use http::header::{ETAG, HeaderMap, HeaderName, HeaderValue};
+use std::sync::LazyLock;
+
+use bytes::{BufMut as _, Bytes};
+use http::header::{CACHE_CONTROL, ETAG, HeaderMap, HeaderName, HeaderValue, VARY};
 use quorate_client::{Stat, Timeline};
 use quorate_json::Hex;
-use smallvec::SmallVec;
 
-use self::decimal::{write_decimal, write_signed};
+use self::decimal::write_signed;
 use crate::condition::etag::{Representation, ZnodeTag};
 
 /// On responses: cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`. Missing until a
@@ -43,7 +44,15 @@ pub(crate) const DATA_NULL: HeaderName = HeaderName::from_static("quorate-data-n
 /// For `Cache-Control`: the response is valid only for this caller and this moment.
 pub(crate) const NO_STORE: HeaderValue = HeaderValue::from_static("no-store");
 
-/// The fields of a stat with their descriptions, in the order of [`HeaderBlock::push_stat`].
+/// For `Cache-Control`: caches may store the response, and must revalidate it.
+pub(crate) const NO_CACHE: HeaderValue = HeaderValue::from_static("no-cache");
+/// For `Vary`.
+pub(crate) const ACCEPT: HeaderValue = HeaderValue::from_static("accept");
+
+/// Only ephemeral znodes have this field of [`STAT`].
+const EPHEMERAL_OWNER: HeaderName = HeaderName::from_static("quorate-stat-ephemeral-owner");
+
+/// The fields of a stat with their descriptions, in the order in which [`of_znode`] writes their values.
 pub(crate) const STAT: [(HeaderName, &str); 11] = [
     (HeaderName::from_static("quorate-stat-czxid"), "The txn that created the znode, `0x..`."),
     (HeaderName::from_static("quorate-stat-mzxid"), "The txn that last changed the znode's data, `0x..`."),
@@ -62,7 +71,7 @@ pub(crate) const STAT: [(HeaderName, &str); 11] = [
     (HeaderName::from_static("quorate-stat-version"), "Number of changes of the data since the znode's creation."),
     (HeaderName::from_static("quorate-stat-cversion"), "Number of creations and deletions of the znode's children."),
     (HeaderName::from_static("quorate-stat-aversion"), "Number of changes of the ACL since the znode's creation."),
-    (HeaderName::from_static("quorate-stat-ephemeral-owner"), "The session that owns an ephemeral znode."),
+    (EPHEMERAL_OWNER, "The session that owns an ephemeral znode."),
     (HeaderName::from_static("quorate-stat-data-length"), "Size of the znode's data in bytes; 0 for null data."),
     (HeaderName::from_static("quorate-stat-num-children"), "Number of the znode's children."),
 ];
@@ -78,82 +87,97 @@ pub(crate) fn read_single<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Resu
     }
 }
 
-/// Maximum number of fields in a block.
-const FIELDS_MAX: usize = 14;
-/// Typical total size of the values in a block.
-const VALUE_BYTES: usize = 256;
+/// Enough for two numbers and a separator.
+const SHORT_VALUE_BYTES_MAX: usize = 48;
+/// Enough for the values of a stat and an entity tag.
+const ZNODE_VALUES_BYTES: usize = 256;
 
-/// Header fields whose values share one buffer.
-pub(crate) struct HeaderBlock {
-    text: BytesMut,
-    /// Each field with the end of its value in `text`. The next value begins there.
-    fields: SmallVec<[(HeaderName, usize); FIELDS_MAX]>,
+/// Returns a value of a few numbers, which `write` appends to its argument.
+pub(crate) fn short_value(write: impl FnOnce(&mut &mut [u8])) -> HeaderValue {
+    let mut text = [0; SHORT_VALUE_BYTES_MAX];
+    let mut rest = &mut text[..];
+    write(&mut rest);
+    let length = SHORT_VALUE_BYTES_MAX - rest.len();
+    HeaderValue::from_bytes(&text[..length]).expect("numbers are visible ASCII")
 }
 
-impl HeaderBlock {
-    pub(crate) fn new() -> HeaderBlock {
-        HeaderBlock { text: BytesMut::with_capacity(VALUE_BYTES), fields: SmallVec::new() }
+/// Returns the value of [`ZXID`].
+pub(crate) fn zxid(cluster_id: u64, zxid: u64) -> HeaderValue {
+    short_value(|text| {
+        Hex(cluster_id).write(text);
+        text.put_u8(b':');
+        Hex(zxid).write(text);
+    })
+}
+
+/// The fields that every znode has, of which the first ones still lack their values. To copy a map costs much less than
+/// to hash all these names again.
+static ZNODE_FIELDS: LazyLock<HeaderMap> = LazyLock::new(|| {
+    let stat = STAT.into_iter().map(|(name, _)| name).filter(|name| *name != EPHEMERAL_OWNER);
+    let blank = [ETAG].into_iter().chain(stat).map(|name| (name, HeaderValue::from_static("")));
+    let mut fields = HeaderMap::with_capacity(2 * STAT.len());
+    fields.extend(blank.chain([(CACHE_CONTROL, NO_CACHE), (VARY, ACCEPT)]));
+    fields
+});
+
+/// Returns the fields with a znode's stat and with the entity tag of `representation`. Their values share one buffer.
+pub(crate) fn of_znode(stat: &Stat, representation: Representation, timeline: Option<Timeline>) -> HeaderMap {
+    let mut text = Vec::with_capacity(ZNODE_VALUES_BYTES);
+    ZnodeTag::new(stat, timeline).write(representation, &mut text);
+    let tag_end = [text.len()];
+    let zxid_ends = [stat.czxid, stat.mzxid, stat.pzxid].map(|zxid| {
+        Hex(zxid).write(&mut text);
+        text.len()
+    });
+    let Stat { ctime_ms, mtime_ms, version, cversion, aversion, data_length, num_children, .. } = *stat;
+    let numbers =
+        [ctime_ms, mtime_ms, version.into(), cversion.into(), aversion.into(), data_length.into(), num_children.into()];
+    let number_ends = numbers.map(|number| {
+        write_signed(number, &mut text);
+        text.len()
+    });
+    let (mut fields, text, mut start) = (ZNODE_FIELDS.clone(), Bytes::from(text), 0);
+    for (value, &end) in fields.values_mut().zip(tag_end.iter().chain(&zxid_ends).chain(&number_ends)) {
+        *value = HeaderValue::from_maybe_shared(text.slice(start..end)).expect("numbers and tags are visible ASCII");
+        start = end;
+    }
+    if stat.ephemeral_owner != 0 {
+        fields.insert(EPHEMERAL_OWNER, short_value(|text| Hex(stat.ephemeral_owner).write(text)));
+    }
+    fields
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_field_of_a_znode_has_its_value() {
+        let stat = Stat {
+            czxid: 1,
+            mzxid: 2,
+            pzxid: 3,
+            ctime_ms: 4,
+            mtime_ms: 5,
+            version: -6,
+            cversion: 7,
+            aversion: 8,
+            ephemeral_owner: 9,
+            data_length: 10,
+            num_children: 11,
+        };
+        let fields = of_znode(&stat, Representation::Raw, None);
+        assert_eq!(
+            STAT.map(|(name, _)| fields[name].clone()),
+            ["0x1", "0x2", "0x3", "4", "5", "-6", "7", "8", "0x9", "10", "11"]
+        );
+        assert_eq!([ETAG, CACHE_CONTROL, VARY].map(|name| fields[name].clone()), ["\"0x2\"", "no-cache", "accept"]);
+        let persistent = of_znode(&Stat { ephemeral_owner: 0, ..stat }, Representation::Raw, None);
+        assert_eq!((persistent.len(), persistent.get(EPHEMERAL_OWNER)), (fields.len() - 1, None));
     }
 
-    /// Adds the field [`ZXID`].
-    pub(crate) fn push_zxid(&mut self, cluster_id: u64, zxid: u64) {
-        Hex(cluster_id).write(&mut self.text);
-        self.text.extend_from_slice(b":");
-        self.push_hex(ZXID, zxid);
-    }
-
-    /// Adds a stat and the entity tag of `representation`.
-    pub(crate) fn push_stat(&mut self, stat: &Stat, representation: Representation, timeline: Option<Timeline>) {
-        ZnodeTag::new(stat, timeline).write(representation, &mut self.text);
-        self.end_value(ETAG);
-        let [czxid, mzxid, pzxid, ctime, mtime, version, cversion, aversion, owner, length, children] =
-            STAT.map(|(name, _)| name);
-        self.push_hex(czxid, stat.czxid);
-        self.push_hex(mzxid, stat.mzxid);
-        self.push_hex(pzxid, stat.pzxid);
-        self.push_signed(ctime, stat.ctime_ms);
-        self.push_signed(mtime, stat.mtime_ms);
-        self.push_signed(version, stat.version.into());
-        self.push_signed(cversion, stat.cversion.into());
-        self.push_signed(aversion, stat.aversion.into());
-        if stat.ephemeral_owner != 0 {
-            self.push_hex(owner, stat.ephemeral_owner);
-        }
-        self.push_decimal(length, stat.data_length.into());
-        self.push_decimal(children, stat.num_children.into());
-    }
-
-    /// Adds a field with a decimal number.
-    pub(crate) fn push_decimal(&mut self, name: HeaderName, number: u64) {
-        write_decimal(number, &mut self.text);
-        self.end_value(name);
-    }
-
-    /// Inserts all fields into `headers`.
-    pub(crate) fn insert_into(self, headers: &mut HeaderMap) {
-        let text: Bytes = self.text.freeze();
-        headers.reserve(self.fields.len());
-        let mut start = 0;
-        for (name, end) in self.fields {
-            let value =
-                HeaderValue::from_maybe_shared(text.slice(start..end)).expect("numbers and tags are visible ASCII");
-            headers.insert(name, value);
-            start = end;
-        }
-    }
-
-    fn push_hex(&mut self, name: HeaderName, number: u64) {
-        Hex(number).write(&mut self.text);
-        self.end_value(name);
-    }
-
-    fn push_signed(&mut self, name: HeaderName, number: i64) {
-        write_signed(number, &mut self.text);
-        self.end_value(name);
-    }
-
-    /// Ends the current value, which belongs to the field `name`.
-    fn end_value(&mut self, name: HeaderName) {
-        self.fields.push((name, self.text.len()));
+    #[test]
+    fn largest_numbers_fit() {
+        assert_eq!(zxid(u64::MAX, u64::MAX), "0xffffffffffffffff:0xffffffffffffffff");
     }
 }

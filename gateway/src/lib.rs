@@ -28,6 +28,8 @@ mod serve;
 #[cfg(test)]
 mod tests;
 
+use std::sync::Arc;
+
 use axum::Router;
 use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
@@ -57,7 +59,7 @@ pub use crate::serve::threads::{Placement, Routers};
 
 /// Returns the gateway's routes, which send their calls through `client`.
 pub fn router(client: Client, config: Config) -> Router {
-    assemble(api().into(), Gateway::new(client, config), Router::new())
+    assemble(api().into(), Arc::new(Gateway::new(client, config)), Router::new())
 }
 
 /// Returns a function that makes the routes for one thread. Each thread gets connections and Channels of its own to the
@@ -68,12 +70,13 @@ pub fn router_for_each_thread(
     config: Config,
     for_operators: impl FnOnce(Router) -> Router,
 ) -> impl Fn() -> Router + Send + Sync {
-    let (routes, gateway) = (Router::from(api_without_metrics()), Gateway::new(client, config));
-    let others = for_operators(Router::from(metrics_route()).with_state(gateway.clone()));
-    move || assemble(routes.clone(), gateway.for_another_thread(), others.clone())
+    let (routes, gateway) = (Router::from(api_without_metrics()), Arc::new(Gateway::new(client, config)));
+    let others = for_operators(Router::from(metrics_route()).with_state(Arc::clone(&gateway)));
+    move || assemble(routes.clone(), Arc::new(gateway.for_another_thread()), others.clone())
 }
 
-fn assemble(routes: Router<Gateway>, gateway: Gateway, others: Router) -> Router {
+/// axum clones the state and the middleware several times for each request, so both are only a pointer.
+fn assemble(routes: Router<Arc<Gateway>>, gateway: Arc<Gateway>, others: Router) -> Router {
     let (routes, home) = match gateway.config.has_console {
         true => (routes.merge(console::routes()), "console/"),
         false => (routes, "docs"),
@@ -89,7 +92,7 @@ fn assemble(routes: Router<Gateway>, gateway: Gateway, others: Router) -> Router
         .route("/v1/history/", routing::get(history::get))
         .route("/v1/sizes/", routing::get(sizes::get))
         .merge(routes::json::routes())
-        .with_state(gateway.clone())
+        .with_state(Arc::clone(&gateway))
         .merge(others)
         .fallback(async move |request| reject_unknown_path(&request, home))
         .method_not_allowed_fallback(reject_method)
@@ -97,15 +100,15 @@ fn assemble(routes: Router<Gateway>, gateway: Gateway, others: Router) -> Router
 }
 
 /// The routes that the OpenAPI document describes.
-fn api() -> OpenApiRouter<Gateway> {
+fn api() -> OpenApiRouter<Arc<Gateway>> {
     api_without_metrics().merge(metrics_route())
 }
 
-fn metrics_route() -> OpenApiRouter<Gateway> {
+fn metrics_route() -> OpenApiRouter<Arc<Gateway>> {
     OpenApiRouter::default().routes(routes!(operations::metrics))
 }
 
-fn api_without_metrics() -> OpenApiRouter<Gateway> {
+fn api_without_metrics() -> OpenApiRouter<Arc<Gateway>> {
     OpenApiRouter::with_openapi(openapi::empty_document())
         .routes(routes!(znodes::get, znodes::head, znodes::put, znodes::post, znodes::delete))
         .routes(routes!(children::get))

@@ -14,6 +14,7 @@ mod origin_check;
 mod unread_body;
 
 use std::convert::Infallible;
+use std::sync::Arc;
 use std::task::{self, Poll};
 use std::time::Instant;
 
@@ -41,7 +42,7 @@ use crate::caller::authorization::Authorization;
 use crate::caller::permits::CallerPermit;
 use crate::events::event_source;
 use crate::gateway::Gateway;
-use crate::header::{self, HeaderBlock};
+use crate::header;
 use crate::metrics::{ActiveGuard, Resource};
 use crate::problem::{self, Limit, Problem, ProblemFormat, Rejection};
 use crate::representation::accepts_page;
@@ -73,19 +74,19 @@ const CONTENT_TYPE_OPTIONS: HeaderName = HeaderName::from_static("x-content-type
 const NOSNIFF: HeaderValue = HeaderValue::from_static("nosniff");
 
 #[derive(Clone)]
-pub(crate) struct MiddlewareLayer(pub(crate) Gateway);
+pub(crate) struct MiddlewareLayer(pub(crate) Arc<Gateway>);
 
 impl<S> Layer<S> for MiddlewareLayer {
     type Service = Middleware<S>;
 
     fn layer(&self, routes: S) -> Middleware<S> {
-        Middleware { gateway: self.0.clone(), routes }
+        Middleware { gateway: Arc::clone(&self.0), routes }
     }
 }
 
 #[derive(Clone)]
 pub(crate) struct Middleware<S> {
-    gateway: Gateway,
+    gateway: Arc<Gateway>,
     routes: S,
 }
 
@@ -172,7 +173,7 @@ pub(crate) struct PostedRead;
 /// A request, from its header to the header of its response.
 struct InFlightRequest {
     /// With the client for the request's caller.
-    gateway: Gateway,
+    gateway: Arc<Gateway>,
     /// The header with the caller's credentials, if `gateway.client` sends them.
     authorization: Option<HeaderValue>,
     /// The header with the chosen tenant, if `gateway.client` sends it.
@@ -201,19 +202,20 @@ struct InFlightRequest {
 }
 
 impl InFlightRequest {
-    fn start(gateway: &Gateway, request: &Request) -> InFlightRequest {
+    fn start(gateway: &Arc<Gateway>, request: &Request) -> InFlightRequest {
         let trace = trace::parse(request.headers());
         let span = trace.as_ref().and_then(Span::begin).map(Box::new);
+        let resource = Resource::of(request.uri().path());
         InFlightRequest {
             connection: request.extensions().get().cloned(),
             is_http2: request.version() == Version::HTTP_2,
             method: request.method().clone(),
             uri: request.uri().clone(),
-            resource: Resource::of(request.uri().path()),
+            resource,
             request_id: request_id(request.headers()).unwrap_or_else(|| gateway.next_request_id()),
             problem_format: if accepts_page(request.headers()) { ProblemFormat::Html } else { ProblemFormat::Json },
             is_event_source: event_source::is_event_source(request),
-            is_idempotent: is_idempotent(request),
+            is_idempotent: is_idempotent(request, resource),
             // Only a change can create a resource.
             shows_proxy: !request.method().is_safe() && location::shows_proxy(request),
             accepts_gzip: gateway.config.compression && compression::accepts_gzip(request.headers()),
@@ -225,7 +227,7 @@ impl InFlightRequest {
             _active: gateway.config.metrics.start_request(),
             authorization: None,
             tenant: None,
-            gateway: gateway.clone(),
+            gateway: Arc::clone(gateway),
         }
     }
 
@@ -269,8 +271,8 @@ impl InFlightRequest {
             && let Some((gateway, permit)) = self.gateway.for_caller(&parts.headers)?
         {
             caller_permit = Some(permit);
-            parts.extensions.insert(gateway.clone());
-            self.gateway = gateway;
+            self.gateway = Arc::new(gateway);
+            parts.extensions.insert(Arc::clone(&self.gateway));
             self.authorization = parts.headers.get(AUTHORIZATION).cloned();
             self.tenant = parts.headers.get(header::TENANT).cloned();
         }
@@ -344,9 +346,8 @@ impl InFlightRequest {
         if !response.headers().contains_key(header::ZXID)
             && let Some(newest) = self.newest_header()
         {
-            let mut block = HeaderBlock::new();
-            block.push_zxid(newest.cluster_id, self.gateway.client.newest_zxid());
-            block.insert_into(response.headers_mut());
+            let zxid = header::zxid(newest.cluster_id, self.gateway.client.newest_zxid());
+            response.headers_mut().insert(header::ZXID, zxid);
         }
         if let Some(problem) = response.extensions_mut().remove::<Problem>() {
             self.log_problem(&problem);
@@ -470,9 +471,9 @@ fn request_id(headers: &HeaderMap) -> Option<HeaderValue> {
 
 /// Whether the request can be repeated without harm. A repeated `POST /v1/sessions` opens a second session, which
 /// expires.
-fn is_idempotent(request: &Request) -> bool {
+fn is_idempotent(request: &Request, resource: Resource) -> bool {
     request.method().is_safe()
         || request.headers().contains_key(header::IDEMPOTENCY_KEY)
-        || Resource::of(request.uri().path()) == Resource::Locks && request.method() != Method::POST
-        || Resource::of(request.uri().path()) == Resource::Sessions
+        || resource == Resource::Locks && request.method() != Method::POST
+        || resource == Resource::Sessions
 }

@@ -19,7 +19,7 @@ use parking_lot::Mutex;
 use quorate_client::{Error, Reason};
 use quorate_net::flow::FLOOR_BYTES;
 
-pub(crate) use self::message::{Message, Values};
+pub(crate) use self::message::{DOCUMENT_BYTES, Message, Values};
 pub(crate) use self::read_values::{Admitted, ReadValues, Turn};
 pub(crate) use self::response_body::ResponseBody;
 use crate::middleware::omitted_body::OmittedBody;

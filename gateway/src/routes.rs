@@ -29,28 +29,21 @@ pub(crate) mod znodes;
 use axum::body::Body;
 use axum::response::Response;
 use http::StatusCode;
-use http::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderName, HeaderValue, VARY};
+use http::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderName, HeaderValue};
 use serde::Serialize;
 
 use crate::condition::etag::Representation;
 use crate::gateway::Gateway;
-use crate::header::{HeaderBlock, NO_STORE, PREFERENCE_APPLIED};
+use crate::header::{self, NO_STORE, PREFERENCE_APPLIED};
 use crate::representation::{ENVELOPE_TYPE, JSON_TYPE};
-use crate::response::{Content, Message, Values};
-use quorate_client::{Stat, Timeline};
-
-/// Number of header fields for which a response reserves space. Few responses have more.
-const FIELD_COUNT: usize = 24;
-
-/// Caches may store the response and must revalidate it.
-const NO_CACHE: HeaderValue = HeaderValue::from_static("no-cache");
-const ACCEPT: HeaderValue = HeaderValue::from_static("accept");
+use crate::response::{Content, DOCUMENT_BYTES, Message, Values};
+use quorate_client::Stat;
 
 /// Builds the response of a route.
 pub(crate) struct ResponseBuilder {
     response: Response,
-    block: HeaderBlock,
-    timeline: Option<Timeline>,
+    /// The value of [`header::ZXID`].
+    zxid: Option<HeaderValue>,
 }
 
 impl ResponseBuilder {
@@ -58,12 +51,21 @@ impl ResponseBuilder {
     pub(crate) fn new(gateway: &Gateway, status: StatusCode, zxid: u64) -> ResponseBuilder {
         let mut response = Response::new(Body::empty());
         *response.status_mut() = status;
-        response.headers_mut().reserve(FIELD_COUNT);
-        let mut block = HeaderBlock::new();
-        if let Some(newest) = gateway.client.last_header() {
-            block.push_zxid(newest.cluster_id, zxid);
-        }
-        ResponseBuilder { response, block, timeline: gateway.client.timeline() }
+        let zxid = gateway.client.last_header().map(|newest| header::zxid(newest.cluster_id, zxid));
+        ResponseBuilder { response, zxid }
+    }
+
+    /// As [`ResponseBuilder::new`], with a znode's stat and the entity tag of `representation`.
+    pub(crate) fn with_stat(
+        gateway: &Gateway,
+        status: StatusCode,
+        zxid: u64,
+        stat: &Stat,
+        representation: Representation,
+    ) -> ResponseBuilder {
+        let mut builder = ResponseBuilder::new(gateway, status, zxid);
+        *builder.response.headers_mut() = header::of_znode(stat, representation, gateway.client.timeline());
+        builder
     }
 
     /// Starts a response without a body, for a call whose reply has no zxid. It shows the newest known state.
@@ -71,19 +73,9 @@ impl ResponseBuilder {
         ResponseBuilder::new(gateway, status, gateway.client.newest_zxid())
     }
 
-    /// Adds a znode's stat and the entity tag of `representation`.
-    pub(crate) fn stat(mut self, stat: &Stat, representation: Representation) -> ResponseBuilder {
-        self.block.push_stat(stat, representation, self.timeline);
-        let headers = self.response.headers_mut();
-        headers.insert(CACHE_CONTROL, NO_CACHE);
-        headers.insert(VARY, ACCEPT);
-        self
-    }
-
     /// Adds a numeric header field.
-    pub(crate) fn number(mut self, name: HeaderName, number: u64) -> ResponseBuilder {
-        self.block.push_decimal(name, number);
-        self
+    pub(crate) fn number(self, name: HeaderName, number: u64) -> ResponseBuilder {
+        self.field((name, number.into()))
     }
 
     /// Adds a header field.
@@ -137,12 +129,14 @@ impl ResponseBuilder {
     }
 
     pub(crate) fn finish(self) -> Response {
-        let ResponseBuilder { mut response, block, .. } = self;
-        block.insert_into(response.headers_mut());
+        let ResponseBuilder { mut response, zxid } = self;
+        zxid.map(|zxid| response.headers_mut().insert(header::ZXID, zxid));
         response
     }
 }
 
 fn to_json(document: &impl Serialize) -> Vec<u8> {
-    serde_json::to_vec(document).expect("the document can be serialized")
+    let mut text = Vec::with_capacity(DOCUMENT_BYTES);
+    serde_json::to_writer(&mut text, document).expect("the document can be serialized");
+    text
 }

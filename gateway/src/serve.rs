@@ -9,12 +9,11 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::extract::ConnectInfo;
 use futures_util::future::{BoxFuture, Either};
 use hyper::body::Incoming;
 use hyper::server::conn::{http1, http2};
+use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use hyper_util::service::TowerToHyperService;
 use quorate_net::connections::admission::Admission;
 use quorate_net::connections::connection::{Connection, HTTP2_BYTES, PLAIN_BYTES, TLS_BYTES};
 use quorate_net::connections::listener;
@@ -29,7 +28,7 @@ use tokio::sync::Semaphore;
 use tokio::time;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-use tower::util::MapRequest;
+use tower::Service as _;
 
 use self::handshake::Transport;
 use self::threads::Routers;
@@ -178,18 +177,18 @@ async fn serve_connection(Port { builders, routers, config }: &Port, stream: Tcp
         let header_timeout = if is_brief { BRIEF_MAX } else { config.header_timeout };
         let stream = TimeoutStream::new(stream, header_timeout, config.flow.clone(), connection.clone());
         let (version, stream) = ProtocolSniffer::sniff(stream).await?;
-        let connection = connection.clone();
-        let service = MapRequest::new(routers.current(), move |mut request: http::Request<Incoming>| {
+        let (router, connection) = (routers.current(), connection.clone());
+        let service = service_fn(move |mut request: http::Request<Incoming>| {
             let extensions = request.extensions_mut();
-            connection.peer().map(|client| extensions.insert(ConnectInfo(client.ip())));
             bare.map(|bare| extensions.insert(bare));
             extensions.insert(connection.clone());
             if is_brief {
                 connection.retire();
             }
-            request
+            // A router is always ready.
+            router.clone().call(request)
         });
-        let (stream, service) = (TokioIo::new(stream), TowerToHyperService::new(service));
+        let stream = TokioIo::new(stream);
         Some(match version {
             HttpVersion::Http1 => Either::Left(Box::new(builders.0.serve_connection(stream, service))),
             HttpVersion::Http2 => Either::Right(Box::new(builders.1.serve_connection(stream, service))),

@@ -73,7 +73,7 @@ impl ZnodeTag {
     /// Whether `If-None-Match` matches this representation, so that the response is 304.
     pub(crate) fn is_not_modified(self, representation: Representation, headers: &HeaderMap) -> bool {
         let newest_zxid = if representation == Representation::Raw { self.mzxid } else { self.mzxid.max(self.pzxid) };
-        is_not_modified(&self.text(representation), newest_zxid, self.timeline, headers)
+        is_not_modified(|| self.text(representation), newest_zxid, self.timeline, headers)
     }
 
     /// Whether `If-Match` is absent or matches this representation. Otherwise the response is 412.
@@ -91,12 +91,18 @@ impl ZnodeTag {
 }
 
 /// Whether `If-None-Match` matches the tag `current`, whose newest zxid is `newest_zxid`.
-fn is_not_modified(current: &str, newest_zxid: u64, timeline: Option<Timeline>, headers: &HeaderMap) -> bool {
+fn is_not_modified(
+    current: impl FnOnce() -> String,
+    newest_zxid: u64,
+    timeline: Option<Timeline>,
+    headers: &HeaderMap,
+) -> bool {
     match Tags::parse(headers, &IF_NONE_MATCH) {
         Some(Tags::Any) => true,
         // Weak comparison: caches may weaken tags.
         Some(Tags::List(tags)) => {
-            let (without_timeline, _) = timeline::split(current);
+            let current = current();
+            let (without_timeline, _) = timeline::split(&current);
             // A tag without a timeline can be from the first release. Up to `unnamed_zxid`, its zxid is still valid.
             let is_timeline_optional = timeline.is_none_or(|timeline| newest_zxid <= timeline.unnamed_zxid);
             tags.iter().any(|tag| tag.opaque == current || (is_timeline_optional && tag.opaque == without_timeline))
@@ -124,7 +130,7 @@ impl AclTag {
 
     /// Whether `If-None-Match` matches this response, so that the status is 304.
     pub(crate) fn is_not_modified(self, headers: &HeaderMap) -> bool {
-        is_not_modified(&self.text(), self.0.mzxid.max(self.0.pzxid), self.0.timeline, headers)
+        is_not_modified(|| self.text(), self.0.mzxid.max(self.0.pzxid), self.0.timeline, headers)
     }
 
     fn text(self) -> String {

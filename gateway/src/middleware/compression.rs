@@ -67,12 +67,13 @@ pub(crate) fn negotiate(accepts_gzip: bool, response: &mut Response) -> bool {
 }
 
 fn is_compressible(response: &Response) -> bool {
+    if response.body().size_hint().upper().is_some_and(|bytes| bytes < BODY_BYTES_MIN) {
+        return false;
+    }
     let headers = response.headers();
     let text = |name| headers.get(name).and_then(|value: &HeaderValue| value.to_str().ok()).unwrap_or_default();
     let media_type = text(CONTENT_TYPE).split(';').next().unwrap_or_default().trim();
-    let is_small = response.body().size_hint().upper().is_some_and(|bytes| bytes < BODY_BYTES_MIN);
     COMPRESSIBLE_TYPES.contains(&media_type)
-        && !is_small
         && !headers.contains_key(CONTENT_ENCODING)
         && !text(CACHE_CONTROL).contains("no-transform")
 }

@@ -18,7 +18,7 @@ use crate::representation::data_text;
 static GAP: &str = "the place of a large value";
 
 /// Enough for a stat, so that the text of a small document is allocated once.
-const DOCUMENT_BYTES: usize = 512;
+pub(crate) const DOCUMENT_BYTES: usize = 512;
 
 #[derive(Debug, Default)]
 pub(crate) struct Message {

@@ -9,11 +9,12 @@ use quorate_json::{Hex, StatDocument};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+use super::ResponseBuilder;
 use super::znodes::{ReadParameters, current_tag};
-use super::{NO_CACHE, ResponseBuilder};
 use crate::condition::AclCondition;
 use crate::condition::etag::AclTag;
-use crate::gateway::ForCaller;
+use crate::gateway::{ForCaller, Gateway};
+use crate::header::NO_CACHE;
 use crate::problem::{Problem, ProblemDocument};
 use crate::representation::Written;
 use crate::request::options::{self, Preference};
@@ -95,7 +96,7 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
         acl: acl::to_documents(&found.acl),
         stat: StatDocument::from(&found.stat),
     };
-    let response = add_entity_tag(ResponseBuilder::new(&gateway, status, found.zxid), &found.stat);
+    let response = add_entity_tag(&gateway, ResponseBuilder::new(&gateway, status, found.zxid), &found.stat);
     Ok(response.json(&document).finish())
 }
 
@@ -135,15 +136,15 @@ pub(crate) async fn put(ForCaller(gateway): ForCaller, request: Request) -> Resu
     let updated = call.send().await.map_err(|error| map_write_error(error, condition).with_path(&path))?;
     let is_minimal = Preference::of(&parts.headers) == Preference::Minimal;
     let status = if is_minimal { StatusCode::NO_CONTENT } else { StatusCode::OK };
-    let response = add_entity_tag(ResponseBuilder::new(&gateway, status, updated.zxid), &updated.stat);
+    let response = add_entity_tag(&gateway, ResponseBuilder::new(&gateway, status, updated.zxid), &updated.stat);
     if is_minimal {
         return Ok(response.applied("return=minimal").finish());
     }
     Ok(response.json(&Written { path: &path, stat: StatDocument::from(&updated.stat) }).finish())
 }
 
-fn add_entity_tag(response: ResponseBuilder, stat: &Stat) -> ResponseBuilder {
-    let tag = AclTag::new(stat, response.timeline);
+fn add_entity_tag(gateway: &Gateway, response: ResponseBuilder, stat: &Stat) -> ResponseBuilder {
+    let tag = AclTag::new(stat, gateway.client.timeline());
     response.field((ETAG, tag.header())).field((CACHE_CONTROL, NO_CACHE))
 }
 

@@ -1,5 +1,6 @@
 //! `/v1/gateway`: what a caller has to know before its first request.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::State;
@@ -79,7 +80,7 @@ pub(crate) struct ProviderDocument {
         (status = "default", description = "Error", body = ProblemDocument<'_>, content_type = "application/problem+json"),
     ),
 )]
-pub(crate) async fn get(State(gateway): State<Gateway>) -> Result<Response, Problem> {
+pub(crate) async fn get(State(gateway): State<Arc<Gateway>>) -> Result<Response, Problem> {
     let providers = providers(&gateway, gateway.config.request_timeout).await?;
     let document = GatewayDocument {
         version: env!("CARGO_PKG_VERSION"),

@@ -2,6 +2,8 @@
 //!
 //! Many generated clients are among those, and their requests look like those of curl, which wants raw data.
 
+use std::sync::Arc;
+
 use axum::extract::Request;
 use axum::response::Response;
 use axum::{Router, middleware, routing};
@@ -14,7 +16,7 @@ use crate::representation::{ENVELOPE_TYPE, JSON_TYPE};
 /// Takes the place of `/v1/`.
 pub(crate) const PREFIX: &str = "/v1/json/";
 
-pub(crate) fn routes() -> Router<Gateway> {
+pub(crate) fn routes() -> Router<Arc<Gateway>> {
     let znodes = znodes::methods().layer(middleware::from_fn(with_envelopes));
     let poll = async |caller, mut request: Request| {
         request.headers_mut().insert(ACCEPT, JSON_TYPE);

@@ -1,5 +1,7 @@
 //! Endpoints for operators and tools: liveness, readiness, metrics, and the description of the API.
 
+use std::sync::Arc;
+
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderMap, HeaderValue};
@@ -41,7 +43,7 @@ pub(crate) async fn livez() -> Response {
         (status = 503, description = "The gateway is not ready", body = ProblemDocument<'_>, content_type = "application/problem+json"),
     ),
 )]
-pub(crate) async fn readyz(State(gateway): State<Gateway>) -> Result<Response, Problem> {
+pub(crate) async fn readyz(State(gateway): State<Arc<Gateway>>) -> Result<Response, Problem> {
     // Probes have no token. In the metrics of the servers, a status request without a token looks like a client that
     // still needs one. Health checks are not counted.
     if gateway.config.passes_tokens {
@@ -67,7 +69,7 @@ pub(crate) async fn readyz(State(gateway): State<Gateway>) -> Result<Response, P
         (status = 503, description = "Local reads do not work", body = ProblemDocument<'_>, content_type = "application/problem+json"),
     ),
 )]
-pub(crate) async fn readyz_local(State(gateway): State<Gateway>) -> Result<Response, Problem> {
+pub(crate) async fn readyz_local(State(gateway): State<Arc<Gateway>>) -> Result<Response, Problem> {
     match time::timeout(gateway.config.ready_timeout, gateway.client.serves_local_reads()).await {
         Ok(Ok(true)) => Ok(plain_text("ready\n")),
         Ok(Ok(false)) => Err(Problem::new(Reason::Unavailable, "the server has no data yet, or has stalled")),
@@ -142,7 +144,7 @@ fn describe_unready(status: &Status) -> String {
         )),
     ),
 )]
-pub(crate) async fn metrics(State(gateway): State<Gateway>, headers: HeaderMap) -> Result<Response, Problem> {
+pub(crate) async fn metrics(State(gateway): State<Arc<Gateway>>, headers: HeaderMap) -> Result<Response, Problem> {
     let failed = |error| Problem::new(Reason::Internal, format!("metrics could not be written: {error}"));
     let metrics = gateway.exposition.render().await.map_err(failed)?;
     let prefers_prometheus_text =
@@ -159,7 +161,7 @@ pub(crate) async fn metrics(State(gateway): State<Gateway>, headers: HeaderMap) 
     get, path = "/openapi.json", tag = "operations", operation_id = "openapi",
     responses((status = 200, description = "The OpenAPI document", body = Object)),
 )]
-pub(crate) async fn openapi(State(gateway): State<Gateway>) -> Response {
+pub(crate) async fn openapi(State(gateway): State<Arc<Gateway>>) -> Response {
     ([(CONTENT_TYPE, JSON_TYPE)], gateway.openapi.clone()).into_response()
 }
 
@@ -168,7 +170,7 @@ pub(crate) async fn openapi(State(gateway): State<Gateway>) -> Response {
     get, path = "/docs", tag = "operations", operation_id = "docs",
     responses((status = 200, description = "The page", body = String, content_type = "text/html")),
 )]
-pub(crate) async fn docs(State(gateway): State<Gateway>) -> Response {
+pub(crate) async fn docs(State(gateway): State<Arc<Gateway>>) -> Response {
     let headers = [(CONTENT_TYPE, HTML), (CONTENT_SECURITY_POLICY, HeaderValue::from_static(docs::POLICY))];
     (headers, gateway.docs()).into_response()
 }

@@ -55,8 +55,7 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
     let is_not_modified = tag.is_not_modified(Representation::Envelope, &parts.headers);
     let status = if is_not_modified { StatusCode::NOT_MODIFIED } else { StatusCode::OK };
     let document = ZnodeStat { path: &path, zxid: Hex(found.zxid), stat: StatDocument::from(&stat) };
-    Ok(ResponseBuilder::new(&gateway, status, found.zxid)
-        .stat(&stat, Representation::Envelope)
+    Ok(ResponseBuilder::with_stat(&gateway, status, found.zxid, &stat, Representation::Envelope)
         .json(&document)
         .finish())
 }

@@ -15,7 +15,7 @@ use serde::Deserialize;
 use tokio::time;
 use utoipa::IntoParams;
 
-use super::{ACCEPT, ResponseBuilder, operations};
+use super::{ResponseBuilder, operations};
 use crate::events::event_stream::{EventStream, LongPoll};
 use crate::events::watch_position::{WITHIN_STATE, WatchPosition};
 use crate::events::{EventDocument, EventEncoder, EventFormat, EventsDocument, ItemDocument, TrackedWatch};
@@ -324,7 +324,7 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
     Ok(ResponseBuilder::new(&gateway, StatusCode::OK, zxid)
         .content(HeaderValue::from_static(media_type(format)), Content::Events(Box::new(events)))
         .field((CACHE_CONTROL, NO_TRANSFORM))
-        .field((VARY, ACCEPT))
+        .field((VARY, header::ACCEPT))
         .field((ACCEL_BUFFERING, HeaderValue::from_static("no")))
         .finish())
 }

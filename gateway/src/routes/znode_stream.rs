@@ -15,8 +15,9 @@ use serde::Serialize;
 use tokio::time;
 use utoipa::ToSchema;
 
-use super::{ACCEPT, ResponseBuilder};
+use super::ResponseBuilder;
 use crate::gateway::{Gateway, StreamPermit};
+use crate::header::ACCEPT;
 use crate::metrics::ActiveGuard;
 use crate::problem::Problem;
 use crate::representation::{JSON_TYPE, NDJSON, NDJSON_TYPE, named_quality};

@@ -1,5 +1,7 @@
 //! `/v1/znodes/{path}`: reads, writes, creates and deletes a znode.
 
+use std::sync::Arc;
+
 use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
@@ -121,7 +123,7 @@ pub(crate) struct DeleteParameters {
     max: Option<u32>,
 }
 
-pub(crate) fn methods() -> MethodRouter<Gateway> {
+pub(crate) fn methods() -> MethodRouter<Arc<Gateway>> {
     routing::get(get).head(head).put(put).post(post).delete(delete)
 }
 
@@ -169,7 +171,7 @@ async fn read(gateway: &Gateway, path: &str, options: CallOptions, headers: &Hea
             }
         }
     };
-    let response = ResponseBuilder::new(gateway, status, found.zxid).stat(&found.stat, representation);
+    let response = ResponseBuilder::with_stat(gateway, status, found.zxid, &found.stat, representation);
     let raw_type = representation::raw_type(headers, found.data.as_deref().unwrap_or_default());
     let mut response = set_body(response, representation, raw_type, path, found.data, &found.stat).finish();
     admitted.map(|admitted| response.extensions_mut().insert(admitted));
@@ -225,7 +227,7 @@ pub(crate) async fn head(ForCaller(gateway): ForCaller, request: Request) -> Res
         }
     }
     let status = check_conditions(&gateway, &path, &stat, representation, &parts.headers)?;
-    let response = ResponseBuilder::new(&gateway, status, found.zxid).stat(&stat, representation);
+    let response = ResponseBuilder::with_stat(&gateway, status, found.zxid, &stat, representation);
     Ok(match representation {
         Representation::Raw => response.field((CONTENT_TYPE, RAW_TYPE)).number(CONTENT_LENGTH, stat.data_length.into()),
         Representation::Envelope => response.body(ENVELOPE_TYPE, Body::new(OmittedBody)),
@@ -463,7 +465,7 @@ impl WrittenZnode {
             (false, Preference::Minimal) => StatusCode::NO_CONTENT,
             (false, Preference::None | Preference::Representation) => StatusCode::OK,
         };
-        let mut response = ResponseBuilder::new(gateway, status, zxid).stat(&self.stat, content.representation);
+        let mut response = ResponseBuilder::with_stat(gateway, status, zxid, &self.stat, content.representation);
         if self.created {
             response = response.field((LOCATION, location(path)));
         }

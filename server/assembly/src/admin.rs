@@ -1,11 +1,10 @@
 //! HTTP endpoints for operators: metrics for Prometheus, and `/commands` as in ZooKeeper's AdminServer.
 
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
-use axum::extract::{self, ConnectInfo, Path, State};
+use axum::extract::{self, Path, State};
 use axum::http::request::Parts;
 use axum::middleware::{self, Next};
 use axum::response::{Html, IntoResponse, Response};
@@ -13,6 +12,7 @@ use axum::routing::{self, MethodFilter};
 use http::StatusCode;
 use http::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderMap, RETRY_AFTER, WWW_AUTHENTICATE};
 use quorate_auth::{HeaderError, TokenError, VerificationBudget, basic_credentials, bearer_token};
+use quorate_net::connections::connection::Connection;
 use quorate_runtime::admission;
 use quorate_runtime::inbox::Inbox;
 use quorate_runtime::telemetry::metrics::callers::Proof;
@@ -74,7 +74,7 @@ async fn authorize(api: &Api, request: &Parts) -> Result<(), Refusal> {
     let authorized = check_scope(api, &request.headers).await;
     if let (Err(refusal), Some(audit)) = (&authorized, api.audit_log()) {
         let (code, reason) = refusal.code_and_reason();
-        let forwarded_for = request.extensions.get::<ConnectInfo<IpAddr>>().map(|client| client.0.to_canonical());
+        let forwarded_for = request.extensions.get().and_then(Connection::peer).map(|peer| peer.ip().to_canonical());
         let subject = if let Refusal::Token(error) = refusal { error.subject() } else { None };
         audit.record_refused(Origin { forwarded_for, ..Origin::new("http", None) }, code, reason, subject);
     }

@@ -26,11 +26,14 @@ impl Hex {
 
     /// Appends the text to `out`.
     pub fn write(self, out: &mut impl BufMut) {
-        let mut buffer = [0; TEXT_BYTES_MAX];
-        out.put_slice(self.text(&mut buffer).as_bytes());
+        out.put_slice(self.bytes(&mut [0; TEXT_BYTES_MAX]));
     }
 
     fn text(self, buffer: &mut [u8; TEXT_BYTES_MAX]) -> &str {
+        std::str::from_utf8(self.bytes(buffer)).expect("hexadecimal digits are ASCII")
+    }
+
+    fn bytes(self, buffer: &mut [u8; TEXT_BYTES_MAX]) -> &[u8] {
         let mut at = buffer.len();
         let mut rest = self.0;
         loop {
@@ -43,7 +46,7 @@ impl Hex {
         }
         at -= 2;
         buffer[at..at + 2].copy_from_slice(b"0x");
-        std::str::from_utf8(&buffer[at..]).expect("hexadecimal digits are ASCII")
+        &buffer[at..]
     }
 }
 
