@@ -107,7 +107,9 @@ async fn measure_crowd(plan: &Plan, name: &str, [streams, watches]: [usize; 2], 
     assert_eq!((tally.events, writer.newest_zxid() >> 32), expected, "the events and the epoch");
     // They follow from a move that outlasts the history, so they depend on the speed of the machine.
     table.add_at_most(&format!("{name}: resets"), 0.0, tally.resets as f64, "subscribers", "");
-    table.add_at_most(&format!("{name}: current at a second observer"), 30.0, took, "s", &note);
+    // With TLS, the server has to sign a handshake for each connection.
+    let seconds_max = if is_secure { 45.0 } else { 30.0 };
+    table.add_at_most(&format!("{name}: current at a second observer"), seconds_max, took, "s", &note);
     let peak = (ensemble.server(OBSERVERS[1]).stats().peak_bytes >> 20) as f64;
     table.add_at_most(
         &format!("{name}: peak memory there"),

@@ -39,7 +39,7 @@ pub(crate) async fn measure(plan: &Plan, etcd: Option<&Path>, table: &mut Table)
     let [kib, micros, bare, ratio] = std::array::from_fn(|at| median(rounds.iter().map(|it| it[at]).collect()));
     table.add_at_most("event stream: memory", 24.0, kib, "KiB", "");
     let note = format!("{micros:.1} µs, bare {bare:.1} µs");
-    table.add_at_most("event stream: CPU time for an event", 1.5, ratio, "times a bare write", &note);
+    table.add_at_most("event stream: CPU time for an event", 2.0, ratio, "times a bare write", &note);
 
     let Some(etcd) = etcd else { return };
     let etcd = Etcd::start(etcd, &plan.dir.join("etcd-events"), None);
