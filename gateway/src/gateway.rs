@@ -25,7 +25,7 @@ use crate::caller::clients::CallerClients;
 use crate::caller::permits::{CallerPermit, CallerPermits};
 use crate::caller::tenant::CallerTenant;
 use crate::config::Config;
-use crate::header::{self, decimal::write_decimal};
+use crate::header::{self, write_decimal};
 use crate::intake::Intake;
 use crate::metrics::exposition::Exposition;
 use crate::middleware::cors::Cors;

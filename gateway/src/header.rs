@@ -1,15 +1,12 @@
 //! The header fields of the API, and their values.
 
-pub(crate) mod decimal;
-
 use std::sync::LazyLock;
 
-use bytes::{BufMut as _, Bytes};
+use bytes::{BufMut, Bytes};
 use http::header::{CACHE_CONTROL, ETAG, HeaderMap, HeaderName, HeaderValue, VARY};
 use quorate_client::{Stat, Timeline};
 use quorate_json::Hex;
 
-use self::decimal::write_signed;
 use crate::condition::etag::{Representation, ZnodeTag};
 
 /// On responses: cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`. Missing until a
@@ -92,6 +89,11 @@ const SHORT_VALUE_BYTES_MAX: usize = 48;
 /// Enough for the values of a stat and an entity tag.
 const ZNODE_VALUES_BYTES: usize = 256;
 
+/// Appends a decimal number to `out`.
+pub(crate) fn write_decimal(number: impl itoa::Integer, out: &mut impl BufMut) {
+    out.put_slice(itoa::Buffer::new().format(number).as_bytes());
+}
+
 /// Returns a value of a few numbers, which `write` appends to its argument.
 pub(crate) fn short_value(write: impl FnOnce(&mut &mut [u8])) -> HeaderValue {
     let mut text = [0; SHORT_VALUE_BYTES_MAX];
@@ -133,7 +135,7 @@ pub(crate) fn of_znode(stat: &Stat, representation: Representation, timeline: Op
     let numbers =
         [ctime_ms, mtime_ms, version.into(), cversion.into(), aversion.into(), data_length.into(), num_children.into()];
     let number_ends = numbers.map(|number| {
-        write_signed(number, &mut text);
+        write_decimal(number, &mut text);
         text.len()
     });
     let (mut fields, text, mut start) = (ZNODE_FIELDS.clone(), Bytes::from(text), 0);

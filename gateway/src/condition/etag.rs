@@ -19,7 +19,7 @@ use quorate_json::Hex;
 
 pub(crate) use self::list::{Tags, compressed_tag};
 use crate::condition::timeline;
-use crate::header::decimal::write_signed;
+use crate::header::write_decimal;
 
 /// The parts of a stat that determine an entity tag.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,7 +57,7 @@ impl ZnodeTag {
             out.put_u8(b'-');
             Hex(self.pzxid).write(out);
             out.put_u8(b'-');
-            write_signed(self.aversion.into(), out);
+            write_decimal(self.aversion, out);
         }
         timeline::write(self.timeline_id(), out);
         out.put_u8(b'"');

@@ -16,7 +16,7 @@
 use quorate_json::Hex;
 
 use crate::condition::timeline;
-use crate::header::decimal::write_decimal;
+use crate::header::write_decimal;
 
 /// The id of events within a state, from which no watch can resume. Gateways of 0.1.4 take it for an id of another
 /// timeline, so they begin with a reset, too.
@@ -116,7 +116,7 @@ impl WatchPosition {
             Hex(zxid).write(out);
             if let Some(index) = index {
                 out.push(b'.');
-                write_decimal(index.into(), out);
+                write_decimal(index, out);
             }
         }
         timeline::write(timeline, out);
