@@ -115,6 +115,20 @@ async fn client_that_does_not_read_is_disconnected() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn client_is_not_blamed_for_small_replies_that_wait_for_its_task() {
+    for (count, takes_one, is_closed) in [(4, false, false), (4, true, true), (40, false, true)] {
+        let (fixture, flow) = (Fixture::new(), Flow::default());
+        let (connection, _) = fixture.bind(&flow);
+        tokio::spawn(flow.run());
+        assert!(fixture.take(1).is_none());
+        fixture.push(count, 1_024);
+        assert!(!takes_one || fixture.take(1).is_some());
+        sleep(2 * DEAD_AFTER).await;
+        assert_eq!(connection.token().is_cancelled(), is_closed, "{count} {takes_one}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn stream_of_the_own_gateway_ends_only_if_events_pile_up_in_a_shortage() {
     let (Fixture { delivery_queue: queue, .. }, flow) = (Fixture::new(), Flow::default());
     queue.bind(&flow, None, Waker::noop().clone());
