@@ -2,7 +2,6 @@
 
 use std::fmt;
 
-use jiff::tz::Offset;
 use serde::{Serialize, Serializer};
 
 /// Start of the year 0, the first year in RFC 3339, in milliseconds since the Unix epoch.
@@ -12,39 +11,16 @@ const FIRST_MS: i64 = -62_167_219_200_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timestamp(pub i64);
 
-impl Timestamp {
-    /// Every stat has two times, and the general printer would take a quarter of the time for its JSON.
-    fn text(self, buffer: &mut [u8; 24]) -> &str {
-        let time = jiff::Timestamp::from_millisecond(self.0.max(FIRST_MS)).unwrap_or(jiff::Timestamp::MAX);
-        let time = Offset::UTC.to_datetime(time);
-        *buffer = *b"0000-00-00T00:00:00.000Z";
-        for (digits, mut number) in [
-            (0..4, time.year()),
-            (5..7, time.month().into()),
-            (8..10, time.day().into()),
-            (11..13, time.hour().into()),
-            (14..16, time.minute().into()),
-            (17..19, time.second().into()),
-            (20..23, time.millisecond()),
-        ] {
-            for digit in buffer[digits].iter_mut().rev() {
-                *digit += (number % 10) as u8;
-                number /= 10;
-            }
-        }
-        std::str::from_utf8(buffer).expect("digits are ASCII")
-    }
-}
-
 impl fmt::Display for Timestamp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.text(&mut [0; _]))
+        let time = jiff::Timestamp::from_millisecond(self.0.max(FIRST_MS)).unwrap_or(jiff::Timestamp::MAX);
+        write!(f, "{time:.3}")
     }
 }
 
 impl Serialize for Timestamp {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(self.text(&mut [0; _]))
+        serializer.collect_str(self)
     }
 }
 
