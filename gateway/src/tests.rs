@@ -24,6 +24,7 @@ use http::request::Builder;
 use http::{HeaderMap, Request, StatusCode};
 use http_body_util::BodyExt;
 use quorate_net::flow::Flow;
+use quorate_net::threads::ApiThreads;
 use quorate_proto::v1;
 use serde_json::Value;
 use tower::ServiceExt;
@@ -74,7 +75,7 @@ impl TestResponse {
 /// A running pool that soon closes a client that moves nothing.
 fn impatient_flow() -> Flow {
     let flow = Flow::new(std::time::Duration::from_millis(500));
-    tokio::spawn(flow.clone().run());
+    tokio::spawn(flow.clone().run(ApiThreads::start(0).unwrap()));
     flow
 }
 

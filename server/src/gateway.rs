@@ -166,12 +166,12 @@ pub(crate) async fn run(options: Options, client: quorate_cli::Global) -> anyhow
     let thread_count = config::threads(options.threads, capacity)?;
     tokio::spawn(capacity.limit_memory(thread_count));
     let config = gateway_config(&options, &client, capacity, allow_remote)?;
-    tokio::spawn(config.flow.clone().run());
     listener::detect_vanished_hosts(&listener, DEAD_AFTER);
     // A gateway has no log, so it needs no file descriptors for one.
     let segments_between_snapshots = 0;
     let shared_connections = Descriptors::raise(segments_between_snapshots, thread_count).client_permits();
     let threads = ApiThreads::start(thread_count).context("cannot start a thread")?;
+    tokio::spawn(config.flow.clone().run(threads.clone()));
     let config = quorate_gateway::Config { shared_connections, placement: placement(&threads), ..config };
     let config = quorate_gateway::Config { exposition: Some(exposition(&config, &threads, tls.as_ref())), ..config };
     let shutdown = config.shutdown.clone();

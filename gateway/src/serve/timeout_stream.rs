@@ -168,6 +168,7 @@ impl AsyncWrite for TimeoutStream {
 
 #[cfg(test)]
 mod tests {
+    use quorate_net::threads::ApiThreads;
     use tokio::io::{AsyncWriteExt, BufWriter, duplex};
     use tokio::time::timeout;
 
@@ -180,7 +181,7 @@ mod tests {
         let (near_end, _far_end) = duplex(1);
         let transport = Transport::Right(Box::new(BufWriter::new(near_end)));
         let (flow, connection) = (Flow::new(time_limit), Connection::new(None, &Default::default()));
-        tokio::spawn(flow.clone().run());
+        tokio::spawn(flow.clone().run(ApiThreads::start(0).unwrap()));
         let mut stream = TimeoutStream::new(transport, time_limit, flow, connection.clone());
         stream.write_all(b"ab").await.expect("the bytes are buffered");
         let shut_down = timeout(2 * time_limit, connection.token().run_until_cancelled(stream.shutdown())).await;

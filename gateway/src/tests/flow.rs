@@ -8,6 +8,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use quorate_net::flow::Direction;
+use quorate_net::threads::ApiThreads;
 use tokio::time::{sleep, timeout};
 use v1::watch_item::Item;
 use xxhash_rust::xxh3::xxh3_64;
@@ -27,7 +28,7 @@ fn tight() -> Config {
     const SIZE_BYTES: usize = 16 * 1024 * 1024;
     let flow = Flow::with_size(SIZE_BYTES, Config::DEAD_AFTER);
     let taken = Direction::BOTH.map(|direction| flow.open(None, |_| {}).charge(direction, SIZE_BYTES / 8 * 7 - 1));
-    tokio::spawn(flow.clone().run().map(|()| drop(taken)));
+    tokio::spawn(flow.clone().run(ApiThreads::start(0).unwrap()).map(|()| drop(taken)));
     Config { flow, ..Config::default() }
 }
 

@@ -24,7 +24,7 @@ pub struct Pool<P> {
     sides: [Side; 2],
     seen: [Seen; 2],
     dead_ms: u64,
-    /// The sum of the times that sweeps have reported.
+    /// The sum of the times that the caller has reported.
     now_ms: u64,
     last_number: u64,
 }
@@ -124,6 +124,12 @@ impl<P> Pool<P> {
         let mut holdings: Vec<_> = self.sides.iter().flat_map(|side| &side.holdings).collect();
         holdings.sort_by_key(|(_, bytes)| Reverse(**bytes));
         holdings.into_iter().filter_map(|(id, bytes)| Some((self.accounts.get(id)?, *bytes)))
+    }
+
+    /// Lets time pass that counts against no peer. It still counts for the claims that wait.
+    pub fn excuse(&mut self, elapsed_ms: u64) {
+        self.now_ms += elapsed_ms;
+        self.seen.iter_mut().for_each(|seen| seen.at_ms += elapsed_ms);
     }
 
     /// Lets time pass, and closes the accounts that have to go. `kept_bytes` are the shared values that only their

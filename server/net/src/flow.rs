@@ -26,6 +26,7 @@ pub use self::report::{Client, Closings, Report};
 pub use self::room::{Claiming, Room};
 pub use self::transfer::Transfer;
 use crate::memory::{Charge, PROCESS, Use};
+use crate::threads::ApiThreads;
 
 /// A large message goes to its connection in pieces of at most this size: a record of TLS, or a frame of HTTP/2.
 pub const PIECE_BYTES: usize = 16 * 1024;
@@ -41,6 +42,10 @@ const SIZE_BYTES_MAX: usize = 256 * 1024 * 1024;
 
 /// A late sweep counts no more time than this, so a pause of this process is not held against its clients.
 const SWEEP_MS: u64 = 250;
+
+/// A peer cannot move bytes while its task waits for a busy thread. So no more time than this counts against peers until
+/// all threads have run the tasks that were ready, and a peer gets several chances before it is stalled.
+const LATE_MS_MAX: u64 = STALL_MS / 4;
 
 /// Clones share their pool. As a collector, it has the metrics of the pool and of the memory of the process.
 #[derive(Clone)]
@@ -90,11 +95,18 @@ impl Flow {
     }
 
     /// Applies the rule for who has to go. Never returns.
-    pub async fn run(self) {
+    pub async fn run(self, threads: ApiThreads) {
+        let (mut late_threads, mut late_ms) = (threads.catch_up(), 0);
         loop {
             tokio::time::sleep(Duration::from_millis(SWEEP_MS)).await;
+            late_ms += SWEEP_MS;
+            let counted_ms = if late_ms <= LATE_MS_MAX { SWEEP_MS } else { 0 };
+            if late_threads.is_empty() {
+                (late_threads, late_ms) = (threads.catch_up(), 0);
+            }
             let closed = self.change(|State { pool, .. }| {
-                pool.sweep(SWEEP_MS, PROCESS.used(Use::Unsent), |peer, direction| peer.traffic(direction))
+                pool.excuse(SWEEP_MS - counted_ms);
+                pool.sweep(counted_ms, PROCESS.used(Use::Unsent), |peer, direction| peer.traffic(direction))
             });
             // A connection counts once, although its socket and each of its streams can have an account.
             let mut addresses = BTreeSet::new();

@@ -135,6 +135,20 @@ impl ApiThreads {
         });
     }
 
+    /// Returns a task for each thread, which ends when the tasks of clients that are ready now have run there.
+    pub(crate) fn catch_up(&self) -> TaskTracker {
+        let tasks = TaskTracker::new();
+        for runtime in self.runtimes() {
+            tasks.spawn_on(time_shared::catch_up(), runtime);
+        }
+        tasks
+    }
+
+    /// By the numbers of their threads.
+    fn runtimes(&self) -> impl Iterator<Item = &Handle> {
+        [&self.0.main].into_iter().chain(self.0.threads.iter().map(|thread| &thread.runtime))
+    }
+
     fn choose(&self) -> Option<&Thread> {
         let Shared { threads, next, .. } = &*self.0;
         let (last, first) = threads.split_at(next.fetch_add(1, Ordering::Relaxed).checked_rem(threads.len())?);
@@ -153,8 +167,7 @@ impl Collector for ApiThreads {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let help = "Time in which the main thread, an API thread or a thread for TLS handshakes had work";
         let mut family = encoder.encode_descriptor("thread_busy_seconds", help, None, MetricType::Counter)?;
-        let runtimes = [&self.0.main].into_iter().chain(self.0.threads.iter().map(|thread| &thread.runtime));
-        let serving = runtimes.enumerate().map(|(number, runtime)| (name(number), runtime.clone()));
+        let serving = self.runtimes().enumerate().map(|(number, runtime)| (name(number), runtime.clone()));
         serving.chain(handshakes::started()).try_for_each(|(name, runtime)| {
             let busy = ConstCounter::new(runtime.metrics().worker_total_busy_duration(0).as_secs_f64());
             busy.encode(family.encode_family(&[("thread", name)])?)

@@ -55,9 +55,6 @@ struct State {
     /// The reader is the gateway in this process. It takes nothing while it sends a large value, and has an account of
     /// its own that shows the progress of its client. So it only owes events that pile up.
     is_relayed: bool,
-    /// The reader has found the queue empty, and has not come back. What has arrived since then waits for the reader's
-    /// task, which a busy server may run late, and not for the client.
-    is_reader_idle: bool,
     /// The own bytes of the last batch, which the reader sends until it comes back.
     taken_bytes: usize,
     finished_batches: u32,
@@ -84,11 +81,7 @@ impl State {
     fn count_memory(&mut self) {
         let own_bytes = self.own_bytes();
         if let Some((owed, room)) = &mut self.counted {
-            let is_owed = match self.is_relayed {
-                true => self.outbox.lag_bytes() > FLOOR_BYTES,
-                // A client can keep an idle reader from coming back, by closing its window. So only a floor is excused.
-                false => !self.is_reader_idle || self.outbox.bytes() > FLOOR_BYTES,
-            };
+            let is_owed = !self.is_relayed || self.outbox.lag_bytes() > FLOOR_BYTES;
             owed.set(if is_owed { self.outbox.bytes() } else { 0 });
             // Above the floor, each change takes the lock of the pool.
             room.resize(if own_bytes > FLOOR_BYTES { own_bytes.next_multiple_of(FLOOR_BYTES) } else { own_bytes });
@@ -117,7 +110,6 @@ impl DeliveryQueue {
             is_held: false,
             counted: None,
             is_relayed: false,
-            is_reader_idle: false,
             taken_bytes: 0,
             finished_batches: 0,
             is_observed: false,
@@ -346,8 +338,7 @@ impl DeliveryQueue {
                 self.wake_driver();
             }
         }
-        state.is_reader_idle = state.outbox.is_empty();
-        if state.is_reader_idle {
+        if state.outbox.is_empty() {
             state.count_memory();
             if self.is_closed() {
                 return Poll::Ready(Taken { popped: Popped { ready: false, closed: true }, continued: None });

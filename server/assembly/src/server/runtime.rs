@@ -36,13 +36,13 @@ pub(super) fn start(config: &Config, tasks: &Tasks) -> Result<Running, StartErro
     let dir = snapshots.dir().clone();
     let disk = Disk::start(log, snapshots, &handles.inbox, &handles.metrics).map_err(StartError::Thread)?;
     tasks.spawn_until_stop(handles.metrics.volume.clone().keep_fresh(config.data_dir.clone()));
-    tasks.spawn_until_stop(handles.flow.clone().run());
     Ok(Running { handles, replica, disk, snapshots: dir, disk_limits })
 }
 
-pub(super) fn start_api_threads(config: &Config, handles: &Handles) -> Result<ApiThreads, StartError> {
+pub(super) fn start_api_threads(config: &Config, handles: &Handles, tasks: &Tasks) -> Result<ApiThreads, StartError> {
     let threads = ApiThreads::start(config.threads).map_err(StartError::Thread)?;
     threads.spawn_on_each(|| handles.inbox.courier());
+    tasks.spawn_until_stop(handles.flow.clone().run(threads.clone()));
     handles.metrics.register(|registry| registry.register_collector(Box::new(threads.clone())));
     Ok(threads)
 }

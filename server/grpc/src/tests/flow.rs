@@ -8,6 +8,7 @@ use http_body::Frame;
 use http_body_util::{BodyExt as _, Full, StreamBody};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use quorate_net::flow::{Direction, Room};
+use quorate_net::threads::ApiThreads;
 use quorate_proto::handover::Handover;
 use quorate_proto::v1::channel_operation::Operation;
 use quorate_proto::v1::session_service_client::SessionServiceClient;
@@ -130,7 +131,7 @@ async fn relayed_stream_is_reset_alone_and_only_in_a_shortage() {
 #[tokio::test(start_paused = true)]
 async fn stalled_socket_loses_its_connection() {
     let (mut driver, api) = MockDriver::new(Config { keepalive_interval: 600 * SECOND, ..Config::default() });
-    tokio::spawn(driver.flow().clone().run());
+    tokio::spawn(driver.flow().clone().run(ApiThreads::start(0).unwrap()));
     let ([(near, mut inner), (mut outer, far)], value) = ([1_024; 2].map(tokio::io::duplex), large());
     let serving =
         tokio::spawn(async move { api.serve(far, remote_connection(), Vec::new(), CancellationToken::new()).await });

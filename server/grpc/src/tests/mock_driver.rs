@@ -11,6 +11,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use quorate_auth::Authenticator;
 use quorate_net::connections::connection::Connection;
 use quorate_net::flow::Flow;
+use quorate_net::threads::ApiThreads;
 use quorate_replica::{Delivery, Order};
 use quorate_runtime::delivery_queue::DeliveryQueue;
 use quorate_runtime::inbox::{Batch, ClientItem};
@@ -68,7 +69,7 @@ impl MockDriver {
     /// Returns a client that counts as one on the network, and lets the pool apply its rule.
     pub(super) async fn remote() -> (MockDriver, Client) {
         let (driver, api) = MockDriver::new(Config::default());
-        tokio::spawn(driver.flow().clone().run());
+        tokio::spawn(driver.flow().clone().run(ApiThreads::start(0).unwrap()));
         (driver, connect(&api, remote_connection()).await)
     }
 

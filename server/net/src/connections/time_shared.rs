@@ -14,6 +14,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, VecDeque};
+use std::future::{poll_fn, ready};
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
@@ -95,6 +96,23 @@ pub async fn give_way() {
     }
 }
 
+/// Waits behind all tasks that wait for a round of this thread, except those that only close their connections. Has to
+/// be the whole future of a task.
+pub(crate) async fn catch_up() {
+    if !ROUND.with_borrow(|round| round.is_ending) {
+        return;
+    }
+    let waker = poll_fn(|cx| Poll::Ready(cx.waker().clone())).await;
+    wake_gradually(vec![waker.clone()]);
+    let mut has_waited = false;
+    poll_fn(|_| if std::mem::replace(&mut has_waited, true) { Poll::Ready(()) } else { Poll::Pending }).await;
+    for class in [Class::Short, Class::Long] {
+        let mut last = TimeShared::with_class(class, ready(()));
+        ROUND.with_borrow_mut(|round| round.enqueue(class, &mut last.place, &waker));
+        last.await;
+    }
+}
+
 /// Spawns the tasks of HTTP/2 streams.
 #[derive(Clone, Copy)]
 pub struct Executor;
@@ -166,18 +184,23 @@ struct Queue {
 }
 
 impl Round {
-    /// Returns whether a task may run now. Otherwise puts the task into its queue, at the place that it had, if any.
+    /// Returns whether a task may run now. Otherwise puts the task into its queue.
     fn admit(&mut self, class: Class, place: &mut Option<u64>, waker: &Waker) -> bool {
-        let queue = &mut self.queues[class as usize];
+        let queue = &self.queues[class as usize];
         let may_run = match place {
             None => class == Class::Short && self.unqueued_time < UNQUEUED_TIME,
             Some(place) => !queue.waiting.contains_key(place) && queue.used_time < class.time(),
         };
         if !may_run {
-            self.next_place += 1;
-            queue.waiting.insert(*place.get_or_insert(self.next_place), waker.clone());
+            self.enqueue(class, place, waker);
         }
         may_run
+    }
+
+    /// Puts a task at the place that it had, or at the end of its queue.
+    fn enqueue(&mut self, class: Class, place: &mut Option<u64>, waker: &Waker) {
+        self.next_place += 1;
+        self.queues[class as usize].waiting.insert(*place.get_or_insert(self.next_place), waker.clone());
     }
 
     /// Counts the time of a task that came from `queue`, or from none. Returns whether the round should end.

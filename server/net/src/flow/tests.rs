@@ -16,7 +16,7 @@ const SIZE_BYTES: usize = 1 << 20;
 
 fn start() -> Flow {
     let flow = Flow::with_size(SIZE_BYTES, DEAD_AFTER);
-    tokio::spawn(flow.clone().run());
+    tokio::spawn(flow.clone().run(ApiThreads::start(0).unwrap()));
     flow
 }
 
@@ -102,6 +102,18 @@ async fn holder_of_a_request_has_to_read() {
         let _waiter = holder.flow().open(None, drop).claim(Arriving, SIZE_BYTES, 0);
         assert_eq!(closings_at(rate, &holder, Leaving).await, [0, stalled, 0]);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn time_of_a_late_thread_counts_for_waiters_but_not_against_holders() {
+    let (flow, threads) = (Flow::with_size(SIZE_BYTES, DEAD_AFTER), ApiThreads::start(1).unwrap());
+    threads.spawn_on_each(|| Box::pin(async { std::thread::sleep(Duration::MAX) }));
+    tokio::spawn(flow.clone().run(threads));
+    let holder = flow.open(None, drop);
+    let _request = holder.charge(Arriving, SIZE_BYTES);
+    let waiter = flow.open(None, drop).claim(Arriving, SIZE_BYTES, 0);
+    assert_eq!(closings_at(0, &holder, Arriving).await, [0; 3]);
+    assert!(matches!(waiter.now_or_never(), Some(Err(_))));
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,11 +1,12 @@
 //! Tests of limits, wake-ups and disconnection.
 
-use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
+use std::sync::{Arc, Barrier};
 use std::task::Wake;
 
 use bytes::Bytes;
 use quorate_net::flow::DEAD_AFTER;
+use quorate_net::threads::ApiThreads;
 use quorate_replica::{Demand, OutboxRoom, WatchItem};
 use quorate_types::{Code, Reply, Stat, Tag, Zxid};
 use tokio::time::sleep;
@@ -97,7 +98,7 @@ fn reader_is_woken_once_for_several_deliveries() {
 async fn client_that_does_not_read_is_disconnected() {
     let (fixture, flow) = (Fixture::new(), Flow::default());
     let (connection, driver) = fixture.bind(&flow);
-    tokio::spawn(flow.run());
+    tokio::spawn(flow.run(ApiThreads::start(0).unwrap()));
     // Without deliveries, there is nothing to read.
     sleep(2 * DEAD_AFTER).await;
     fixture.push(4, 1_024);
@@ -115,16 +116,26 @@ async fn client_that_does_not_read_is_disconnected() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn client_is_not_blamed_for_small_replies_that_wait_for_its_task() {
-    for (count, takes_one, is_closed) in [(4, false, false), (4, true, true), (40, false, true)] {
-        let (fixture, flow) = (Fixture::new(), Flow::default());
+async fn client_is_not_blamed_for_replies_that_wait_for_its_thread() {
+    for count in [4, 400] {
+        let (fixture, flow, threads) = (Fixture::new(), Flow::default(), ApiThreads::start(1).unwrap());
         let (connection, _) = fixture.bind(&flow);
-        tokio::spawn(flow.run());
-        assert!(fixture.take(1).is_none());
+        let work_ends = Arc::new(Barrier::new(2));
+        threads.spawn_on_each(|| {
+            let work_ends = Arc::clone(&work_ends);
+            Box::pin(async move { _ = work_ends.wait() })
+        });
+        tokio::spawn(flow.run(threads));
         fixture.push(count, 1_024);
-        assert!(!takes_one || fixture.take(1).is_some());
         sleep(2 * DEAD_AFTER).await;
-        assert_eq!(connection.token().is_cancelled(), is_closed, "{count} {takes_one}");
+        assert!(!connection.token().is_cancelled(), "{count}");
+        work_ends.wait();
+        // The thread does not follow the paused clock.
+        let began = std::time::Instant::now();
+        while !connection.token().is_cancelled() {
+            assert!(began.elapsed() < 4 * DEAD_AFTER, "the client is never closed");
+            sleep(DEAD_AFTER).await;
+        }
     }
 }
 
@@ -132,7 +143,7 @@ async fn client_is_not_blamed_for_small_replies_that_wait_for_its_task() {
 async fn stream_of_the_own_gateway_ends_only_if_events_pile_up_in_a_shortage() {
     let (Fixture { delivery_queue: queue, .. }, flow) = (Fixture::new(), Flow::default());
     queue.bind(&flow, None, Waker::noop().clone());
-    tokio::spawn(flow.clone().run());
+    tokio::spawn(flow.clone().run(ApiThreads::start(0).unwrap()));
     let other = flow.open(None, drop);
     let _all = other.charge(Leaving, flow.size_bytes());
     let item = Delivery::Watch { watches: WatchId(1).into(), item: WatchItem::Progress(Zxid(1)) };
@@ -165,7 +176,7 @@ async fn full_pool_delays_only_large_claims_until_the_stalled_holder_is_closed()
     let [(closed, _), (open, _)] = [stalled.bind(&flow), healthy.bind(&flow)];
     stalled.push(100, 1_000);
     assert_eq!(flow.spare_bytes(), 0);
-    tokio::spawn(flow.run());
+    tokio::spawn(flow.run(ApiThreads::start(0).unwrap()));
     assert_eq!(healthy.granted(&mut healthy.claim(8_000)), Some(FLOOR_BYTES));
     let mut claims = healthy.claim(50_000);
     assert!(healthy.granted(&mut claims).is_none() && claims.is_read_delayed(healthy.delivery_queue.id()));

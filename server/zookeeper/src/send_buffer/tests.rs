@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::BytesMut;
 use quorate_jute::{Response, frame};
 use quorate_net::flow::{Cause, Flow, PIECE_BYTES};
+use quorate_net::threads::ApiThreads;
 use quorate_types::Names;
 use tokio::io::{AsyncReadExt, duplex};
 
@@ -55,7 +56,7 @@ async fn slow_reader_shares_its_value_and_is_closed_only_when_it_stops() {
     let (close, mut closed) = tokio::sync::mpsc::unbounded_channel();
     let mut buffer = SendBuffer::new(flow.open(None, move |cause| _ = close.send(cause)), false);
     let ((mut io, mut client), mut output) = (duplex(10_000), output_of(&value));
-    tokio::spawn(flow.run());
+    tokio::spawn(flow.run(ApiThreads::start(0).unwrap()));
     tokio::spawn(poll_fn(move |cx| buffer.poll_write(&mut io, &mut output, cx)));
     for _ in 0..2 * DEAD_AFTER.as_secs() {
         client.read_exact(&mut [0; 10_000]).await.unwrap();

@@ -73,6 +73,19 @@ async fn short_task_overtakes_connections_that_close() {
     assert!(last.await.unwrap() < TASKS * 3 / 4);
 }
 
+#[tokio::test]
+async fn thread_has_caught_up_when_all_waiting_tasks_have_run() {
+    const TASKS: usize = 1_000;
+    for class in [Class::Short, Class::Long] {
+        let ended = spawn_busy(class, TASKS, Duration::from_micros(100));
+        tokio::spawn(catch_up()).await.unwrap();
+        assert_eq!(ended.lock().len(), TASKS);
+    }
+    wake_gradually(vec![Waker::noop().clone(); 10 * TASKS]);
+    tokio::spawn(catch_up()).await.unwrap();
+    assert!(ROUND.with_borrow(|round| round.crowd.is_empty()));
+}
+
 #[test]
 fn next_runtime_of_a_thread_has_rounds_of_its_own() {
     for is_last in [false, true] {
