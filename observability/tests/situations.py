@@ -152,7 +152,11 @@ class OnlyDiskFull(DiskFull):
     size = 1
 
     def happen(self):
-        return {self.fill_last_disk()}
+        return {self.fill_last_disk(), f"QuorateGatewayErrors {self.servers[0].health}"}
+
+    def write(self):
+        """Clients go on writing. Without them, only the last write that fills the disk may or may not fail."""
+        http(f"http://{self.servers[0].http}/v1/znodes/refused", "PUT", bytes(MIB // 4))
 
 
 class DiskFilling(Situation):

@@ -54,12 +54,13 @@ class Situations(unittest.TestCase):
         cls.two_killed = situations.TwoKilled()
         cls.follower_paused = situations.FollowerPaused()
         cls.disk_full = situations.DiskFull()
+        cls.only_disk_full = situations.OnlyDiskFull()
         cls.certificate_expires = situations.CertificateExpires()
         cls.backup_old = situations.BackupOld()
         everything = [
             *(cls.backup_old, cls.healthy, cls.token_expired, cls.leader_killed, cls.two_killed),
             *(situations.AllKilled(), cls.follower_paused, cls.certificate_expires),
-            *(cls.disk_full, situations.OnlyDiskFull(), situations.DiskFilling()),
+            *(cls.disk_full, cls.only_disk_full, situations.DiskFilling()),
         ]
         cls.prometheus = Prometheus([job for situation in everything for job in situation.scrape_configs()])
         wait_until(cls.prometheus.is_ready)
@@ -85,6 +86,7 @@ class Situations(unittest.TestCase):
     def live(self):
         self.healthy.work()
         self.two_killed.probe()
+        self.only_disk_full.write()
 
     def wait_for_alerts(self, jobs):
         right_since = dict.fromkeys(jobs)
