@@ -34,7 +34,7 @@ use self::compare::Comparison;
 use self::generator::Generator;
 use self::known_differences::KNOWN;
 use self::pair::Pair;
-use self::step::Step;
+use self::step::{Action, RawRequest, Step};
 use super::servers::Servers;
 
 /// Default number of sequences. `QUORATE_TEST_SCALE` multiplies it.
@@ -84,6 +84,18 @@ impl Totals {
         for error in ERRORS {
             assert!(self.outcomes.iter().any(|(_, seen)| seen == error), "no request failed with error {error}");
         }
+    }
+}
+
+/// Only one in thousands of random sequences has such a request.
+#[tokio::test]
+async fn truncated_credentials_are_treated_as_by_zookeeper() {
+    let servers = Servers::start().await;
+    let pair = Pair::new(servers.zookeeper(), servers.quorate());
+    for opcode in [OpCode::Auth, OpCode::Sasl] {
+        let request = RawRequest { opcode: opcode.number(), body: vec![0, 0, 0, 6].into() };
+        let (comparison, description) = pair.describe(&[Step { client: 0, action: Action::Send(vec![request]) }]).await;
+        assert_eq!(comparison.first_difference, None, "{description}");
     }
 }
 

@@ -391,6 +391,11 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
             }
             Some(opcode) => match Request::decode(opcode, &mut reader) {
                 Ok(request) => self.handle_request(request, received),
+                // As in ZooKeeper, no request is executed after credentials that cannot be read.
+                Err(_) if matches!(opcode, OpCode::Auth | OpCode::Sasl) => {
+                    self.is_malformed = true;
+                    return Err(Disconnected);
+                }
                 Err(_) => AwaitedReply::Known(LocalReply::error(error::MARSHALLING)),
             },
             None => {
