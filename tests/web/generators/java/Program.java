@@ -36,12 +36,12 @@ public final class Program {
   }
 
   static Written put(ZnodesApi znodes, String path, ZnodeData data, String prefer) throws ApiException {
-    return znodes.putZnode(path, data, null, null, null, null, null, null, null, null, null, null, prefer);
+    return znodes.putZnode(path, data, null, null, null, null, null, null, null, null, null, null, null, prefer);
   }
 
   static void dataAndChanges(ZnodesApi znodes, WatchApi watch) throws ApiException {
     var text = new ZnodeData().data("gr\u00fcn");
-    var created = znodes.createZnode("app/text", text, null, null, true, null, null, null, null, null, null);
+    var created = znodes.createZnode("app/text", text, null, null, true, null, null, null, null, null, null, null);
     equal(created.getStat().getDataLength(), 5L);
     equal(znodes.getZnode("app/text", null, null, null, null, null, null).getData(), text.getData());
     var bytes = new ZnodeData().data(Base64.getEncoder().encodeToString(new byte[] {-1, 0})).encoding(Encoding.BASE64);
@@ -60,16 +60,16 @@ public final class Program {
     znodes.headZnode("app/text", null, null, null, null, null, null);
     equal(znodes.getStat("app", null, null, null, null, null).getStat().getNumChildren(), 2L);
     equal(znodes.listChildren("app", null, null, "stat,data", null, null, null, null).getChildren().size(), 2);
-    equal(znodes.getTree("app", null, null, "data,acl", null, null, null, null).getZnodes().size(), 3);
+    equal(znodes.getTree("app", null, null, "data,acl", null, null, null, null, null).getZnodes().size(), 3);
     equal(znodes.search("blue", "app", null, null, null, null, null, null, null).getZnodes().size(), 1);
     equal(znodes.getSize("app/text", null, null, null, null, null).getZnodes(), 1L);
-    equal(znodes.listChanges("app/text", null, null, null, null, null, null).getChanges().size(), 2);
+    equal(znodes.listChanges("app/text", null, null, null, null, null, null, null).getChanges().size(), 2);
     var acl = List.of(new AclEntry().scheme("world").id("anyone").perms("r"));
-    znodes.putAcl("app/bytes", new AclSpec().acl(acl), null, null, null, null, null, null, null);
+    znodes.putAcl("app/bytes", new AclSpec().acl(acl), null, null, null, null, null, null, null, null);
     equal(znodes.getAcl("app/bytes", null, null, null, null, null).getAcl(), acl);
     var question = new AccessQuestion().path("/app/bytes").perms("w");
     equal(znodes.checkAccess(question, null, null, null, null).getAllowed(), false);
-    znodes.deleteZnode("app/bytes", null, null, null, null, null, null, null, null);
+    znodes.deleteZnode("app/bytes", null, null, null, null, null, null, null, null, null);
   }
 
   static void lock(LocksApi locks, ZnodesApi znodes) throws ApiException {
@@ -85,7 +85,8 @@ public final class Program {
     equal(List.of(holder.getToken(), holder.getData()), List.of(held.getToken(), "host a"));
     var write = new SetOperation().op(SetOperation.OpEnum.SET).path("/app/text").data("red");
     var multi = new Multi().operations(List.of(new Operation(held.getCheck()), new Operation(write)));
-    equal(znodes.multi(multi, null, null, null, null, null, null).getResults().get(1).getStat().getDataLength(), 3L);
+    var results = znodes.multi(multi, null, null, null, null, null, null, null).getResults();
+    equal(results.get(1).getStat().getDataLength(), 3L);
     locks.renewLock(path, held.getHold(), null, null, null);
     locks.releaseLock(path, held.getHold(), null, null, null);
     equal(locks.getLock(path, null, null, null, null, null).getHolders(), List.of());
