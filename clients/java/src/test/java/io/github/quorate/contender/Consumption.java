@@ -26,6 +26,8 @@ record Consumption(String path, Consumer<JsonObject> output) {
       switch (kind) {
         case "lock" -> hold(client);
         case "worker", "reader", "idler" -> {
+          // The first call of a JVM takes over a second of CPU time, and tests start many at once.
+          client.withTimeout(Duration.ofMinutes(2)).exists("/");
           var session = client.openSession(Duration.ofSeconds(Long.parseLong(names[1])));
           var lock = session.lock(path);
           write("shows", "held");
