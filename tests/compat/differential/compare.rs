@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use super::known_differences::{self, KNOWN};
 use super::observation::{Observation, Value};
-use super::step::{Action, BASE, Step};
+use super::step::{Action, BASE, RawRequest, Step};
 
 /// One difference between the two servers.
 #[derive(Clone, Debug)]
@@ -16,8 +16,8 @@ pub(super) struct Difference<'a> {
     pub(super) zookeeper: Option<&'a Observation>,
     /// The observation with Quorate. `None` if only ZooKeeper sent a message.
     pub(super) quorate: Option<&'a Observation>,
-    /// Whether the step sent several requests at once.
-    pub(super) is_pipelined: bool,
+    /// The requests of the step, if it has sent several at once.
+    pub(super) pipelined: &'a [RawRequest],
 }
 
 impl Difference<'_> {
@@ -81,8 +81,11 @@ impl Comparison {
                 comparison.compared += 1;
                 comparison.outcomes.extend(zookeeper.and_then(Observation::outcome));
                 let Some(field) = differing_field(zookeeper, quorate, &mut zxids) else { continue };
-                let is_pipelined = matches!(&steps[step].action, Action::Send(requests) if requests.len() > 1);
-                let difference = Difference { field, zookeeper, quorate, is_pipelined };
+                let pipelined = match &steps[step].action {
+                    Action::Send(requests) if requests.len() > 1 => &requests[..],
+                    _ => &[],
+                };
+                let difference = Difference { field, zookeeper, quorate, pipelined };
                 let Some(known) = known_differences::find(&difference) else {
                     comparison.first_difference = Some((step, difference.kind()));
                     return comparison;

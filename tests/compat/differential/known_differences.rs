@@ -64,11 +64,14 @@ pub(super) const KNOWN: &[KnownDifference] = &[
     KnownDifference {
         reason: "ZooKeeper checks the quota of pipelined requests before it has applied the requests before them",
         ends_comparison: true,
+        matches: |difference| !difference.pipelined.is_empty() && difference.only_one_fails_with(QUOTA_EXCEEDED),
+    },
+    KnownDifference {
+        reason: "ZooKeeper checks pipelined writes against the old ACL until it has applied a change of that ACL",
+        ends_comparison: true,
         matches: |difference| {
-            let exceeds_quota = |observation: Option<&Observation>| {
-                observation.and_then(Observation::outcome).is_some_and(|(_, code)| code == QUOTA_EXCEEDED)
-            };
-            difference.is_pipelined && exceeds_quota(difference.zookeeper) != exceeds_quota(difference.quorate)
+            let mut all_but_last = difference.pipelined.iter().rev().skip(1);
+            all_but_last.any(|request| request.opcode == SET_ACL) && difference.only_one_fails_with(NO_AUTH)
         },
     },
 ];
@@ -76,15 +79,24 @@ pub(super) const KNOWN: &[KnownDifference] = &[
 /// Values of `KeeperException.Code`.
 const BAD_ARGUMENTS: i32 = -8;
 const NO_NODE: i32 = -101;
+const NO_AUTH: i32 = -102;
 const QUOTA_EXCEEDED: i32 = -125;
 
 const MULTI: i32 = OpCode::Multi.number();
 const MULTI_READ: i32 = OpCode::MultiRead.number();
+const SET_ACL: i32 = OpCode::SetAcl.number();
 
 /// More operations than any multi of the comparison has.
 const MULTI_OPS_MAX: usize = 16;
 
 impl Difference<'_> {
+    /// Whether exactly one of the servers has replied with this error.
+    fn only_one_fails_with(&self, error: i32) -> bool {
+        let fails =
+            |reply: Option<&Observation>| reply.and_then(Observation::outcome).is_some_and(|(_, code)| code == error);
+        fails(self.zookeeper) != fails(self.quorate)
+    }
+
     /// Whether the difference is in the reply to a request with this opcode.
     fn is_in_reply_to(&self, opcode: i32) -> bool {
         let Some(Observation { kind: ObservationKind::Reply(request), .. }) = self.zookeeper else { return false };
