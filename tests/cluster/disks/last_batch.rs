@@ -145,16 +145,16 @@ async fn write_does_not_wait_for_the_confirmation_of_the_previous_one() {
     put(&server, LAST, "").await;
     Batch::find(&data_dir, LAST).wait_for_confirmation(&data_dir).await;
     server.faults().slow_down(SYNC, Duration::ZERO);
-    // A busy machine can only slow a write down, so one quick write is proof.
+    // Two writes and the confirmation between them are three syncs. A busy machine can only slow them down, so less
+    // time proves that two overlap. The second write alone would also be quick if it began late.
     let mut attempt = 0;
     let is_quick = async || {
         attempt += 1;
         let (path, began) = (format!("/attempt-{attempt}"), Instant::now());
         put(&server, &path, "").await;
-        let took = began.elapsed();
         Batch::find(&data_dir, &path).wait_for_confirmation(&data_dir).await;
-        // The first write has met no slow confirmation.
-        attempt > 1 && took < SYNC * 3 / 2
+        put(&server, &format!("{path}-next"), "").await;
+        began.elapsed() < 3 * SYNC
     };
-    wait::until("a write that takes only one sync", is_quick).await;
+    wait::until("a write during the sync of a confirmation", is_quick).await;
 }
