@@ -34,7 +34,7 @@
 //! | `slow_disks` | ensembles whose only fault are slow disks |
 //! | `pipelines` | clients that send many requests without waiting |
 //! | `progress` | ensembles on slow links and in partial partitions, which have to keep serving |
-//! | `deposed_leader` | a leader that does not know yet that it was replaced |
+//! | `races` | scripted runs for moments that random faults hardly ever bring about |
 //! | `takeover` | ensembles that take over a model of ZooKeeper, and give it back |
 //! | `quiescence` | checks that the ensemble recovers when faults stop |
 //! | `invariants` | the invariants, and where each is checked |
@@ -55,7 +55,6 @@ mod confirmations;
 mod connections;
 mod contender;
 mod coverage;
-mod deposed_leader;
 mod driver;
 mod faults;
 mod flips;
@@ -67,6 +66,7 @@ mod peer_traffic;
 mod pipelines;
 mod progress;
 mod quiescence;
+mod races;
 mod regression_seeds;
 mod restorer;
 mod resumption;

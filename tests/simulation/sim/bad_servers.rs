@@ -9,8 +9,8 @@ use quorate_storage::Completeness;
 use quorate_tree::Flip;
 use quorate_types::{Acl, LocalOp, Op, Path, Precondition, WriteOp, Zxid};
 
-use super::deposed_leader::call;
 use super::quiescence::LIMIT_MS;
+use super::races::call;
 use super::server::Id;
 use super::swarm::Swarm;
 use super::world::World;
@@ -19,6 +19,7 @@ use super::{failure_summary, number_from_env};
 /// Each scenario gets its own seeds from 0 on, whose remainders choose its variant.
 const SCENARIOS: &[fn(u64) -> World] = &[
     stray_in_each_order,
+    stray_that_reaches_one_member,
     replaced_first_marker,
     restore_without_a_member,
     flip_in_memory,
@@ -156,6 +157,20 @@ fn stray_in_each_order(seed: u64) -> World {
         let pause_us = world.rngs.faults.below(ELECTION_MS * 1000);
         world.advance_by(pause_us);
     }
+    world.expect_refusal_of(stray);
+    world
+}
+
+/// The stray server sees no quorum against it, and keeps running. Its vote must not keep the others from electing.
+fn stray_that_reaches_one_member(seed: u64) -> World {
+    let mut world = World::with_key(seed, 3, |_| ());
+    let [stray, unreached] = [seed, seed + 1].map(|places| world.after_leader(places));
+    world.ids().into_iter().for_each(|id| world.crash(id));
+    world.give_stray_disk(stray, false);
+    world.network.block_both_ways(stray, unreached);
+    world.ids().into_iter().for_each(|id| world.start(id));
+    world.expect_write(ELECTION_MS);
+    world.heal();
     world.expect_refusal_of(stray);
     world
 }

@@ -144,7 +144,11 @@ impl Contender {
             (_, Ok(_)) => promises.on_kept_alive(session, sent_us, TIMEOUT_US),
             (_, Err(_)) => {}
         }
-        if response.is_err_and(|error| error.code() == Code::SessionExpired) {
+        if response.as_ref().is_err_and(|error| error.code() == Code::SessionExpired) {
+            // A write that waits for its repetition fails with its session.
+            if self.call.is_some() && !self.is_writing() {
+                self.on_write_reply(session, &response, now_us, promises);
+            }
             promises.on_release(session);
             (self.session, self.call, self.release) = (None, None, None);
             self.in_flight.clear();

@@ -296,7 +296,7 @@ impl World {
     }
 
     /// Passes the results of the log thread to the replica, and schedules the next work of the log thread.
-    fn report(&mut self, id: Id, inputs: Vec<DiskInput>, unfinished: bool) {
+    pub(crate) fn report(&mut self, id: Id, inputs: Vec<DiskInput>, unfinished: bool) {
         let Some(process) = &mut self.servers[id.0].process else { return };
         let (mut has_filled, mut has_emptied) = (false, false);
         for input in &inputs {

@@ -12,15 +12,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use quorate_types::mutation::run_mutations;
 
 use super::world::World;
-use super::{THREADS, bad_servers, deposed_leader, failure_summary, progress, resumption, takeover};
+use super::{THREADS, bad_servers, failure_summary, progress, races, resumption, takeover};
 use crate::tenants;
 
-/// Maximum number of seeds until an error is found.
-const SEEDS_MAX: u64 = 20_000;
-
-/// Seeds that find the errors which few seeds find. They are tried first, which saves half an hour. A change of the
-/// simulator can make them useless: then put the high seeds of the next report here.
-const LUCKY_SEEDS: [u64; 7] = [221, 301, 499, 730, 1_524, 3_505, 8_551];
+/// Maximum number of seeds until an error is found. The usual runs would miss an error that needs more: give it a
+/// scenario in `races`.
+const SEEDS_MAX: u64 = 1_000;
 
 /// Name and description of each error.
 const MUTATIONS: &[(&str, &str)] = &[
@@ -31,19 +28,16 @@ const MUTATIONS: &[(&str, &str)] = &[
     ("expire-touched", "a touch does not extend a session"),
     ("failed-multi-stays", "changes of a failed multi are visible to later requests"),
     ("forget-overlay", "a leader decides requests by the applied state, and ignores pending txns"),
-    ("forget-pending-session", "a leader reports a session as expired while the session's creation is pending"),
     ("held-write-outlives-client", "a delayed write is executed after writes on the client's next connection"),
     ("ignore-min-zxid", "a read returns an older state than its client has already seen"),
     ("keep-alive-after-expiry", "a follower confirms a keep-alive although the leader has proposed the expiry"),
     ("keep-alive-not-reported", "a follower confirms a keep-alive before it has reported it to the leader"),
-    ("keep-alive-of-old-leader", "a keep-alive that was reported to a lost leader is confirmed by the next one"),
     ("keep-alive-unconfirmed", "a server answers a keep-alive by itself"),
     ("last-batch-unconfirmed", "an idle server does not record that its last batch is durable"),
     ("later-epoch-unknown", "a deposed leader rejects zxids of the next epoch as unknown"),
     ("log-not-synced", "records count as durable without a sync"),
     ("lost-write-not-applied", "a connection ends without `maybe_applied` although a write on it is undecided"),
     ("meta-not-synced", "a promise counts as durable without a sync"),
-    ("no-fence", "the old owner of a session keeps it after another connection has attached it"),
     ("pending-executed-again", "a write that is repeated while it is pending is executed again"),
     ("read-before-apply", "a server serves reads when it has received the newest zxid, before it has applied the txn"),
     ("read-index-of-earlier-turn", "a linearizable read uses a ReadIndex that was requested before the read arrived"),
@@ -61,7 +55,6 @@ const MUTATIONS: &[(&str, &str)] = &[
     ("streams-outlive-leader", "a connection stays open although a request on it was lost with the old leader"),
     ("touches-not-reported", "a follower does not report session touches to its leader"),
     ("truncation-not-synced", "a log is truncated without a sync"),
-    ("watch-resumes-across-access", "a resumed watch continues although its caller has gained or lost access"),
     ("watch-resumes-across-restore", "a resumed watch continues although a restore has replaced the state"),
     ("watch-skips", "a resumed watch skips the events that it missed"),
 ];
@@ -101,9 +94,14 @@ const PROGRESS_MUTATIONS: &[(&str, &str)] = &[
 const RESUMPTION_MUTATIONS: &[(&str, &str)] =
     &[("quiet-despite-deletion", "a subtree counts as unchanged if none of its remaining znodes has new data")];
 
-/// Errors that the test of deposed leaders finds.
-const DEPOSED_LEADER_MUTATIONS: &[(&str, &str)] =
-    &[("error-unconfirmed", "a leader returns an error without confirming that it still leads")];
+/// Errors that the scripted races find.
+const RACE_MUTATIONS: &[(&str, &str)] = &[
+    ("error-unconfirmed", "a leader returns an error without confirming that it still leads"),
+    ("forget-pending-session", "a leader reports a session as expired while the session's creation is pending"),
+    ("keep-alive-of-old-leader", "a keep-alive that was reported to a lost leader is confirmed by the next one"),
+    ("no-fence", "the old owner of a session keeps it after another connection has attached it"),
+    ("watch-resumes-across-access", "a resumed watch continues although its caller has gained or lost access"),
+];
 
 /// Errors that the runs with one bad server find.
 const BAD_SERVER_MUTATIONS: &[(&str, &str)] = &[
@@ -168,12 +166,11 @@ fn each_is_found() {
     std::panic::set_hook(Box::new(|_| ()));
     let find = |mutations: &[(&str, &str)], failure: fn(u64) -> Option<String>| {
         let mutations = mutations.iter().filter(|(name, _)| name.contains(&wanted));
-        let lucky = || LUCKY_SEEDS.into_iter().find_map(|seed| Some((seed, failure(seed)?)));
-        run_mutations(mutations, || lucky().or_else(|| first_failure(failure)), failure, |line| println!("{line}"))
+        run_mutations(mutations, || first_failure(failure), failure, |line| println!("{line}"))
     };
     let wrong = [
         find(MUTATIONS, failure),
-        find(DEPOSED_LEADER_MUTATIONS, deposed_leader::failure),
+        find(RACE_MUTATIONS, races::failure),
         find(BAD_SERVER_MUTATIONS, bad_servers::failure),
         find(TENANT_MUTATIONS, tenants::failure),
         find(TAKEOVER_MUTATIONS, takeover::failure),

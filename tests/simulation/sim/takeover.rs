@@ -20,7 +20,8 @@ use quorate_storage::sim::Rng;
 use quorate_tree::Tree;
 use quorate_types::takeover::{Phase, Switch};
 use quorate_types::{
-    AclEntry, Caller, CreateMode, Epoch, NodeKind, Op, Path, Perms, Role, Takeover, TakeoverRequest, WriteOp, Zxid,
+    AclEntry, Caller, CreateMode, Epoch, NodeKind, Op, Path, Perms, Role, Takeover, TakeoverRequest, TakeoverStep,
+    Update, WriteOp, Zxid,
 };
 
 use self::call::Call;
@@ -43,7 +44,7 @@ const STEP_US_MAX: u64 = 6_000;
 const RECOVERY_US: u64 = 120_000_000;
 
 /// Events that have to occur in a run of [`SEEDS`] seeds.
-const REQUIRED_EVENTS: [&str; 7] = [
+const REQUIRED_EVENTS: [&str; 8] = [
     "takeovers",
     "aborts and rehearsals",
     "returns",
@@ -51,6 +52,7 @@ const REQUIRED_EVENTS: [&str; 7] = [
     "old data started",
     "relayed writes",
     "own writes",
+    "late confirmations",
 ];
 
 struct Scenario {
@@ -68,6 +70,10 @@ struct Scenario {
     acknowledged: Vec<String>,
     /// The latest phase, and its beginning.
     phase: (Phase, Zxid),
+    /// The beginning of the last attempt at a takeover that is over.
+    past_closing: Option<Zxid>,
+    has_late_confirmations: bool,
+    late_confirmation: Option<Call>,
 }
 
 impl Scenario {
@@ -89,6 +95,9 @@ impl Scenario {
             paths: ["/", "/zookeeper"].map(str::to_owned).into(),
             acknowledged: Vec::new(),
             phase: (Phase::Following, Zxid::ZERO),
+            past_closing: None,
+            has_late_confirmations: seed % 4 == 3,
+            late_confirmation: None,
             world,
             rng,
         }
@@ -134,6 +143,7 @@ impl Scenario {
         }
         self.write();
         self.operate();
+        self.confirm_late();
         if self.zookeeper_runs && self.rng.below(30) == 0 {
             self.zookeeper.act(&mut self.rng);
             self.paths.extend(self.zookeeper.znodes.keys().filter(|path| path.starts_with("/member")).cloned());
@@ -212,6 +222,19 @@ impl Scenario {
         self.operator = Some(Call::new(&mut self.world, id, Caller::anonymous(), [Op::from(request)]));
     }
 
+    /// A confirmation of closed relays arrives after its attempt. Its server may have opened them again since.
+    fn confirm_late(&mut self) {
+        let Some(closing) = self.past_closing.filter(|_| self.has_late_confirmations) else { return };
+        self.late_confirmation.take_if(|call| call.poll(&mut self.world).is_some());
+        let (server, receiver) = (self.random_server().server_id(), self.random_server());
+        if self.late_confirmation.is_none() && self.world.is_running(receiver) && self.rng.below(10) == 0 {
+            let confirmation = Update::Takeover(TakeoverStep::CloseRelays { server, closing });
+            self.late_confirmation =
+                Some(Call::new(&mut self.world, receiver, Caller::server(), [confirmation.into()]));
+            self.world.count("late confirmations");
+        }
+    }
+
     fn start_with_export(&mut self) {
         let is_returning = |tree: &&Tree| tree.takeover().is_some_and(|takeover| takeover.since == self.phase.1);
         let Some(tree) = self.latest().filter(is_returning) else { return };
@@ -250,7 +273,10 @@ impl Scenario {
     }
 
     fn on_phase(&mut self, phase: Phase, since: Zxid) {
-        let before = std::mem::replace(&mut self.phase, (phase, since)).0;
+        let (before, began) = std::mem::replace(&mut self.phase, (phase, since));
+        if before == Phase::Closing {
+            self.past_closing = Some(began);
+        }
         match (before, phase) {
             (Phase::Following | Phase::Closing, Phase::Leading) => self.world.count("takeovers"),
             (Phase::Closing, Phase::Following) => self.world.count("aborts and rehearsals"),
