@@ -10,7 +10,7 @@
 //! | ReadYourWrites, MonotonicReads | `reads`, against every value that a znode had |
 //! | Timeliness | `timeliness`, at every reply to an anonymous reader |
 //! | SessionFifo | `order`, `pipelines`, and the clients themselves |
-//! | SessionFence | the clients themselves, when their session moves |
+//! | SessionFence | the clients themselves, when their session moves; `races` |
 //! | ClientZxid, SyncFresh, RealTime | the clients themselves, at every reply |
 //! | LifetimeTruth, TxnTimes | `lifetimes`; `quiescence` checks that znodes are deleted after their lifetime |
 //! | WatchOrder, WatchAccess | `watching` |
