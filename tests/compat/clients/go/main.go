@@ -18,6 +18,9 @@ import (
 
 const timeout = 120 * time.Second
 
+// Far more events than one connection of this program receives.
+const eventsMax = 1000
+
 var openACL = zk.WorldACL(zk.PermAll)
 
 type noLogger struct{}
@@ -32,7 +35,10 @@ func must[T any](value T, err error) T {
 }
 
 func connect(address string) (*zk.Conn, <-chan zk.Event) {
-	conn, events, err := zk.Connect([]string{address}, 30*time.Second, zk.WithLogger(noLogger{}))
+	// The channel that Connect returns holds six events, and drops later ones.
+	events := make(chan zk.Event, eventsMax)
+	keep := zk.WithEventCallback(func(event zk.Event) { events <- event })
+	conn, _, err := zk.Connect([]string{address}, 30*time.Second, zk.WithLogger(noLogger{}), keep)
 	if err != nil {
 		log.Panic(err)
 	}

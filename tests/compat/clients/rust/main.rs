@@ -97,18 +97,25 @@ async fn acls(client: &Client, other: &Client) -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-async fn wait_for_state(states: &mut StateWatcher, state: SessionState) {
-    while states.changed().await != state {}
+/// A `StateWatcher` keeps only the latest state, so a quick reconnection hides `Disconnected`. It reports only changes,
+/// so `SyncConnected` alone shows that there is a new connection.
+async fn wait_for_reconnection(mut states: StateWatcher) -> Result<(), Box<dyn Error>> {
+    loop {
+        match states.changed().await {
+            SessionState::Disconnected => {}
+            SessionState::SyncConnected => return Ok(()),
+            state => return Err(format!("the session was not resumed: {state}").into()),
+        }
+    }
 }
 
 async fn broken_connection(client: &Client, breaker: &str) -> Result<(), Box<dyn Error>> {
     client.create("/rust/here", b"", &CreateMode::Ephemeral.with_acls(Acls::anyone_all())).await?;
     let (_, _, watcher) = client.get_and_watch_data("/rust").await?;
-    let mut states = client.state_watcher();
+    let states = client.state_watcher();
     // The proxy closes this connection after it has broken all connections to ADDRESS.
     TcpStream::connect(breaker).await?.read_u8().await.expect_err("unexpected data from BREAKER");
-    wait_for_state(&mut states, SessionState::Disconnected).await;
-    wait_for_state(&mut states, SessionState::SyncConnected).await;
+    wait_for_reconnection(states).await?;
     let stat = client.check_stat("/rust/here").await?.ok_or("the ephemeral znode was deleted")?;
     println!("owned by the session: {}", stat.ephemeral_owner == client.session_id().0);
     println!("set {}", client.set_data("/rust", b"three", None).await?.version);
