@@ -1,3 +1,3 @@
 """The version of this package, which is that of the server."""
 
-VERSION = "0.1.5"
+VERSION = "0.1.6"
