@@ -18,6 +18,8 @@ type conformance struct {
 	client   *Client
 	sessions map[string]*Session
 	watches  map[string]*watchReader
+	// keptSessions are those that the client keeps alive.
+	keptSessions []*Session
 }
 
 // conformanceOperations has the operations by their names.
@@ -40,6 +42,9 @@ var conformanceOperations = map[string]func(*conformance, context.Context, *step
 	"open_session":   (*conformance).openSession,
 	"keep_alive":     (*conformance).keepAlive,
 	"close_session":  (*conformance).closeSession,
+	"keep_session":   (*conformance).keepSession,
+	"cache":          (*conformance).cache,
+	"leader":         (*conformance).leader,
 	"watch":          (*conformance).watch,
 	"events":         (*conformance).events,
 	"cancel":         (*conformance).cancel,
@@ -52,7 +57,7 @@ func runConformance(address string, input io.Reader, output io.Writer) error {
 		return err
 	}
 	defer client.Close()
-	c := &conformance{client, make(map[string]*Session), make(map[string]*watchReader)}
+	c := &conformance{client: client, sessions: make(map[string]*Session), watches: make(map[string]*watchReader)}
 	requests, replies := json.NewDecoder(input), json.NewEncoder(output)
 	for {
 		var request struct {
@@ -215,6 +220,40 @@ func (c *conformance) closeSession(ctx context.Context, s *step) (any, error) {
 	return object{}, c.session(s.Session).closeSession(ctx)
 }
 
+func (c *conformance) keepSession(ctx context.Context, s *step) (any, error) {
+	session, err := c.client.OpenSession(ctx, milliseconds(s.TimeoutMs))
+	if err != nil {
+		return nil, err
+	}
+	c.keptSessions = append(c.keptSessions, session)
+	return object{}, nil
+}
+
+func (c *conformance) cache(ctx context.Context, s *step) (any, error) {
+	cache, err := c.client.CacheTree(ctx, s.Path)
+	if err != nil {
+		return nil, err
+	}
+	defer cache.Close()
+	paths := []string{}
+	for _, znode := range cache.All() {
+		paths = append(paths, znode.Path)
+	}
+	return object{"paths": paths}, nil
+}
+
+func (c *conformance) leader(ctx context.Context, s *step) (any, error) {
+	for leader, err := range c.client.FollowLeader(ctx, s.Path) {
+		if err != nil {
+			return nil, err
+		}
+		if leader != nil {
+			return object{"data": string(leader.Data)}, nil
+		}
+	}
+	return object{"data": nil}, nil
+}
+
 func (c *conformance) watch(_ context.Context, s *step) (any, error) {
 	reader := readWatch(c.client, s.Path, s.watchOptions()...)
 	c.watches[s.As] = reader
@@ -245,6 +284,11 @@ func (c *conformance) endCase(ctx context.Context, _ *step) (any, error) {
 		// Fails if the case has closed the session.
 		_ = session.closeSession(ctx)
 	}
+	for _, session := range c.keptSessions {
+		// If this fails, the session expires.
+		_ = session.Close()
+	}
+	c.keptSessions = nil
 	clear(c.watches)
 	clear(c.sessions)
 	return object{}, nil

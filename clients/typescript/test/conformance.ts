@@ -9,7 +9,8 @@ import { Calls } from "../src/calls.js";
 import { ZnodeClient } from "../src/client.js";
 import { QuorateError } from "../src/errors.js";
 import { keepAlive, type OpenedSession } from "../src/keep-alive.js";
-import { Client, type AclEntry, type CreateMode, type Data, type Operation, type Watch } from "../src/node.js";
+import { Client, type AclEntry, type CreateMode, type Data, type Operation } from "../src/node.js";
+import type { Session, Watch } from "../src/node.js";
 import type { ReadOptions } from "../src/options.js";
 import { Consistency, ErrorReason } from "../src/proto/quorate/v1/common_pb.js";
 import { SessionService } from "../src/proto/quorate/v1/session_pb.js";
@@ -85,6 +86,7 @@ const UNKNOWN_SESSION: OpenSession = {
 const client = new Client(process.argv[2]);
 const { core } = client.calls;
 const sessions = new Map<string, OpenSession>();
+const keptSessions = new Set<Session>();
 const watches = new Map<string, OpenWatch>();
 
 /** Calls with the request options of a step. */
@@ -134,6 +136,18 @@ const OPERATIONS: Record<string, (client: ZnodeClient, step: Arguments, options:
     nodes: await collect(client.tree(path, { data, acl, depth, ...options })),
   }),
   multi,
+  cache: async (_client, { path }) => {
+    const cache = await client.cache(path, { recursive: true });
+    const paths = [...cache.znodes.keys()].sort();
+    cache.close();
+    return { paths };
+  },
+  leader: async (_client, { path }) => {
+    for await (const leader of client.followLeader(path)) {
+      if (leader) return { data: leader.text };
+    }
+    return { data: null };
+  },
 
   // These return more than the public methods do, or need a session that nothing keeps alive.
   list: async ({ calls }, { path, after, limit, with_stat: withStat, with_data: withData }, options) =>
@@ -192,13 +206,19 @@ const LOCAL_OPERATIONS: Record<string, (step: Arguments) => Promise<unknown>> = 
     await watch.close();
     return { type: "canceled", resume_zxid: zxid };
   },
+  keep_session: async ({ timeout_ms: timeoutMs }) => {
+    keptSessions.add(await client.openSession({ timeoutMs }));
+    return {};
+  },
   end_case: async () => {
     for (const { watch } of watches.values()) await watch.close();
+    for (const session of keptSessions) await session.close();
     for (const { credential: session } of sessions.values()) {
       // Most cases have closed their sessions.
       await client.calls.call(SessionService.method.close, { session }).catch(() => undefined);
     }
     watches.clear();
+    keptSessions.clear();
     sessions.clear();
     return {};
   },

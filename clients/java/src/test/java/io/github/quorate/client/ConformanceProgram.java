@@ -6,6 +6,7 @@ import com.google.gson.Gson;
 import com.google.gson.GsonBuilder;
 import com.google.gson.JsonArray;
 import com.google.gson.JsonElement;
+import com.google.gson.JsonNull;
 import com.google.gson.JsonObject;
 import com.google.gson.JsonPrimitive;
 import com.google.protobuf.ByteString;
@@ -40,6 +41,7 @@ import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.PrintStream;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
@@ -62,6 +64,7 @@ public final class ConformanceProgram {
 
   private final QuorateClient client;
   private final Map<String, SessionCredential> sessions = new HashMap<>();
+  private final List<Session> keptSessions = new ArrayList<>();
   private final Map<String, Watch> watches = new HashMap<>();
 
   private ConformanceProgram(QuorateClient client) {
@@ -104,6 +107,9 @@ public final class ConformanceProgram {
         Blocking.await(sessionCalls().close(session(arguments)));
         yield new JsonObject();
       }
+      case "keep_session" -> keepSession(arguments);
+      case "cache" -> cache(arguments);
+      case "leader" -> leader(arguments);
       case "watch" -> watch(arguments);
       case "events" -> events(arguments);
       case "cancel" -> {
@@ -402,6 +408,29 @@ public final class ConformanceProgram {
     return json;
   }
 
+  private JsonObject keepSession(Arguments arguments) {
+    Duration timeout = Duration.ofMillis(arguments.number("timeout_ms", 0));
+    keptSessions.add(client.openSession(timeout));
+    return new JsonObject();
+  }
+
+  private JsonObject cache(Arguments arguments) {
+    try (Cache cache = client.cacheTree(arguments.path())) {
+      return Json.object("paths", Json.list(cache.all(), znode -> new JsonPrimitive(znode.path())));
+    }
+  }
+
+  private JsonObject leader(Arguments arguments) {
+    try (LeaderWatch leaders = client.followLeader(arguments.path())) {
+      for (Optional<Leader> leader : leaders) {
+        if (leader.isPresent()) {
+          return Json.object("data", new JsonPrimitive(leader.get().text()));
+        }
+      }
+    }
+    return Json.object("data", JsonNull.INSTANCE);
+  }
+
   private JsonObject watch(Arguments arguments) {
     try {
       Watch watch = client.watch(arguments.path(), arguments.options(WatchCreate.getDescriptor()));
@@ -443,6 +472,8 @@ public final class ConformanceProgram {
       }
     }
     sessions.clear();
+    keptSessions.forEach(Session::close);
+    keptSessions.clear();
     watches.values().forEach(Watch::close);
     watches.clear();
   }
