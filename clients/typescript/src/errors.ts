@@ -173,11 +173,18 @@ const REASONS_BY_CODE: Record<Code, readonly [Reason, Reason]> = {
   [Code.Canceled]: ["DEADLINE_EXCEEDED", "PROTOCOL"],
 };
 
+/**
+ * How the Connect library reports a response in gRPC-Web that ends within a message. Its code is `InvalidArgument`, so
+ * only this text tells it from a refused request.
+ */
+const CUT_WITHIN_MESSAGE = "protocol error: incomplete envelope";
+
 /** Returns the error for the status of a gRPC call. */
 export function errorOfStatus(failure: unknown, isWrite = false): QuorateError {
   const status = ConnectError.from(failure);
   const details = readErrorDetails(status);
-  const [foreignReason, nearestReason] = REASONS_BY_CODE[status.code];
+  const code = status.rawMessage === CUT_WITHIN_MESSAGE ? Code.Unavailable : status.code;
+  const [foreignReason, nearestReason] = REASONS_BY_CODE[code];
   if (!details) {
     // A busy proxy may have passed the request on.
     const isInDoubt = UNDECIDED.has(foreignReason) || foreignReason === "THROTTLED";

@@ -4,6 +4,8 @@ import { test } from "node:test";
 import { Code, ConnectError } from "@connectrpc/connect";
 
 import { errorOfStatus } from "../src/errors.js";
+import { Client as WebClient } from "../src/web.js";
+import { Clock } from "./clock.js";
 import { status } from "./fake.js";
 
 test("a status becomes an error with its details", () => {
@@ -33,6 +35,18 @@ test("the status of a proxy is classified by its code", () => {
   const reasons = codes.map((code) => errorOfStatus(new ConnectError("from a proxy", code)).reason);
   assert.deepEqual(reasons, ["CONNECTION_LOST", "DEADLINE_EXCEEDED", "DEADLINE_EXCEEDED", "PROTOCOL", "THROTTLED"]);
   assert.equal(errorOfStatus(status(Code.Unavailable, "NO_NODE", {}, "example.org")).reason, "CONNECTION_LOST");
+});
+
+test("a response in gRPC-Web that ends within a message counts as a lost connection", async (context) => {
+  new Clock(context);
+  const headers = { "content-type": "application/grpc-web+proto" };
+  const firstOfTwoBytes = Uint8Array.of(0, 0, 0, 0, 2, 8);
+  context.mock.method(globalThis, "fetch", async () => new Response(firstOfTwoBytes, { headers }));
+  const client = new WebClient("http://server.test:1");
+  context.after(() => client.close());
+  // Too short for another attempt at a write.
+  const write = client.create("/a", null, { timeoutMs: 100 });
+  await assert.rejects(write, { reason: "CONNECTION_LOST", maybeApplied: true });
 });
 
 test("only a write can be in doubt, and the server's statement decides", () => {

@@ -34,7 +34,7 @@ type Answer = (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => unkno
 /** Runs `work` with a session, and with a client whose calls are unary RPCs on it. The server uses `answer`. */
 async function withAnswer(
   answer: Answer,
-  work: (grpc: GrpcSession, client: ZnodeClient) => Promise<void>,
+  work: (grpc: GrpcSession, client: ZnodeClient, session: http2.ClientHttp2Session) => Promise<void>,
 ): Promise<void> {
   const server = http2.createServer().listen(0, "127.0.0.1");
   server.on("session", (session) => session.on("error", ignore));
@@ -47,7 +47,7 @@ async function withAnswer(
   const dial: Dial = async (address) => ({ address, transport, isOpen: true, close: ignore });
   const core = new Core("server:1", {}, { dial, openWatch, hasTls: false });
   try {
-    await work(grpc, new ZnodeClient(new Calls(core, RequestIds.forClient())));
+    await work(grpc, new ZnodeClient(new Calls(core, RequestIds.forClient())), session);
   } finally {
     core.close();
     session.destroy();
@@ -194,6 +194,38 @@ test("a stream sends requests while it receives, and returns all replies before 
     assert.match(await reasonOf(call), /^NO_NODE/);
     assert.deepEqual(states, [SessionState.ALIVE, SessionState.ALIVE, SessionState.MOVED]);
   });
+});
+
+test("a stream fails if its connection closes before a slow caller has read all replies", async () => {
+  const message = encode(keepAlive.output, { state: SessionState.ALIVE });
+  const mayContinue = new EventEmitter();
+  const answer: Answer = async (stream) => {
+    stream.resume().respond({ "content-type": "application/grpc" }, { waitForTrailers: true });
+    stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" }));
+    stream.write(message);
+    await once(mayContinue, "read");
+    stream.end(message);
+  };
+  await withAnswer(answer, async (grpc, _, session) => {
+    const rpc = grpc.open(keepAlive, {});
+    rpc.stream.end();
+    const replies = rpc.receive();
+    await replies.next();
+    mayContinue.emit("read");
+    await once(rpc.stream, "trailers");
+    session.destroy();
+    assert.match(await reasonOf(replies.next()), /^CONNECTION_LOST/);
+  });
+});
+
+test("a stream that ends within a message fails, even with the status OK", async () => {
+  const message = encode(keepAlive.output, { state: SessionState.ALIVE });
+  for (const part of [message.subarray(0, 2), message.subarray(0, -1)]) {
+    await withAnswer(
+      (stream) => reply(stream, [message, part]),
+      async (grpc) => assert.match(await reasonOf(receive(grpc, endless())), /^CONNECTION_LOST/),
+    );
+  }
 });
 
 test("an aborted signal cancels the call on the server", async () => {

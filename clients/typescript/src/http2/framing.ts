@@ -23,6 +23,11 @@ export class MessageReader {
   #message?: Buffer;
   #receivedBytes = 0;
 
+  /** Whether the data so far ends within a message or its prefix. */
+  get isWithinMessage(): boolean {
+    return this.#prefix !== undefined || this.#message !== undefined;
+  }
+
   /** Returns the messages that end in this chunk. They can be views of the chunk. */
   read(received: Buffer): Buffer[] {
     const chunk = this.#prefix ? Buffer.concat([this.#prefix, received]) : received;

@@ -15,6 +15,8 @@ const CODES_BY_HTTP_STATUS: Record<number, Code> = {
   404: Code.Unimplemented,
 };
 
+const BROKEN = "the connection broke before the end of the reply";
+
 type Headers = http2.IncomingHttpHeaders & http2.IncomingHttpStatusHeader;
 
 export class Rpc {
@@ -80,8 +82,9 @@ export class Rpc {
         if (!this.#isRejected) yield* this.#messages.read(chunk as Buffer);
       }
     } catch (error) {
-      // The status reports other failures: `#error`, or the missing status if the stream was closed without an error.
       if (error instanceof ConnectError) this.#error = error;
+      // Node.js drops unread data when the connection closes, even if the status `OK` has already arrived.
+      else this.#error ??= new Error(BROKEN);
     } finally {
       this.destroy();
     }
@@ -133,7 +136,10 @@ export class Rpc {
     const { "grpc-status": status, "grpc-message": message = "", "grpc-status-details-bin": details } = this.headers;
     // After a malformed message, the status says nothing about the requests whose replies were in this message.
     if (status === undefined || this.#isMalformed || (status === "0" && this.#error)) {
-      return ConnectError.from(this.#error ?? "the connection broke before the end of the reply", Code.Unavailable);
+      return ConnectError.from(this.#error ?? BROKEN, Code.Unavailable);
+    }
+    if (status === "0" && this.#messages.isWithinMessage) {
+      return new ConnectError("the reply ends within a message", Code.Internal);
     }
     if (status === "0") return undefined;
     const code = Number(status);
