@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -112,4 +113,49 @@ func TestEachIPAddressOfANameHasItsOwnTime(t *testing.T) {
 			t.Errorf("%d Channels, %d sockets", server.channels.Load(), network.open.Load())
 		}
 	})
+}
+
+func TestTenthIPAddressIsReachedAfterTheFirstCallHasEnded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := newFakeNetwork()
+		network.hosts[testHost] = append(slices.Repeat([]string{"hangs"}, 9), "works")
+		network.listen(t, "hangs:1")
+		(&fakeServer{get: echoPath}).serve(t, network.listen(t, "works:1"))
+		client := network.connect(t, Config{FailFast: true})
+		took := timeOf(func() {
+			short, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			if _, err := client.Get(short, "/a"); !errors.Is(err, ErrTimeout) {
+				t.Errorf("the first call: %v", err)
+			}
+			mustGet(t, client, "/a")
+		})
+		if took > 9*nextAddressDelay {
+			t.Errorf("connected after %v", took)
+		}
+	})
+}
+
+func TestIPv6AndIPv4TakeTurns(t *testing.T) {
+	for resolved, expected := range map[string]string{
+		"::1 ::2 ::3 127.0.0.1 127.0.0.2": "[::1]:1 127.0.0.1:1 [::2]:1 127.0.0.2:1 [::3]:1",
+		"127.0.0.1 ::3 ::2 ::1 127.0.0.2": "127.0.0.1:1 [::3]:1 127.0.0.2:1 [::2]:1 [::1]:1",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			network := newFakeNetwork()
+			network.hosts[testHost] = strings.Fields(resolved)
+			client := network.connect(t, Config{FailFast: true})
+			var dialed []string
+			client.pool.dialer.network.dial = func(_ context.Context, _, address string) (net.Conn, error) {
+				dialed = append(dialed, address)
+				return nil, errors.New("connection refused")
+			}
+			if _, err := client.Get(t.Context(), "/a"); !errors.Is(err, ErrUnreachable) {
+				t.Errorf("%v", err)
+			}
+			if order := strings.Join(dialed, " "); order != expected {
+				t.Errorf("dialed %s, not %s", order, expected)
+			}
+		})
+	}
 }

@@ -35,12 +35,37 @@ func (n network) routes(ctx context.Context, hostPort string) ([]route, error) {
 	defer cancel()
 	ips, err := n.lookUp(ctx, host)
 	routes := make([]route, len(ips))
-	for i, ip := range ips {
+	for i, ip := range alternateFamilies(ips) {
 		address := net.JoinHostPort(ip, port)
 		routes[i] = func(ctx context.Context) (net.Conn, error) { return n.dial(ctx, "tcp", address) }
 	}
 	return routes, err
 }
+
+// alternateFamilies lets IPv6 and IPv4 take turns, because a network may drop all packets of one family (RFC 8305,
+// section 4). The family of the first address begins, and each family keeps its order.
+func alternateFamilies(ips []string) []string {
+	var preferred, others []string
+	for _, ip := range ips {
+		if isIPv6(ip) == isIPv6(ips[0]) {
+			preferred = append(preferred, ip)
+		} else {
+			others = append(others, ip)
+		}
+	}
+	var ordered []string
+	for i := range max(len(preferred), len(others)) {
+		if i < len(preferred) {
+			ordered = append(ordered, preferred[i])
+		}
+		if i < len(others) {
+			ordered = append(ordered, others[i])
+		}
+	}
+	return ordered
+}
+
+func isIPv6(ip string) bool { return strings.Contains(ip, ":") }
 
 // race returns the first connection that one of the candidates gives. Each attempt starts nextAddressDelay after the
 // one before, or when an attempt fails.

@@ -1,20 +1,23 @@
 """Forms of addresses, names with several IP addresses, TLS and HTTP proxies. All peers are on loopback."""
 
+import asyncio
 import base64
 import select
 import socket
 import ssl
 import subprocess
 import threading
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 
 import grpc
 import limits
 import pytest
 from fake_server import reply
+from waits import eventually
 
-from quorate_client import Client, QuorateError, messages
+from quorate_client import Client, QuorateError, aio, messages
 from quorate_client.address import Address
+from quorate_client.transport import tcp
 from quorate_client.transport.http_proxy import HttpProxy
 
 HANDLERS = {messages.GET: lambda request, context: reply(messages.GET, data=b"x")}
@@ -117,6 +120,48 @@ def test_next_ip_address_is_tried_while_the_first_drops_packets(
     limits.change(NEXT_ADDRESS_DELAY=0.25)
     resolve(dropping_address, *refused_addresses, start_fake(HANDLERS).address)
     assert read("server.test:1") == b"x"
+
+
+@pytest.fixture
+def nine_hanging_addresses(start_fake, resolve, silent_address):
+    """Only the tenth address of `server.test` works. All times are a fifth of the real ones."""
+    limits.change(NEXT_ADDRESS_DELAY=0.05, CONNECT_TIMEOUT=0.4)
+    resolve(*[silent_address] * 9, start_fake(HANDLERS).address)
+
+
+def test_short_calls_reach_the_tenth_ip_address(nine_hanging_addresses):
+    def can_read():
+        with suppress(QuorateError):
+            return client.get("/a", timeout=0.2).data == b"x"
+        return False
+
+    with Client("server.test:1") as client:
+        eventually(can_read)
+
+
+def test_short_calls_reach_the_tenth_ip_address_with_asyncio(nine_hanging_addresses):
+    async def read_until_connected():
+        async with aio.Client("server.test:1") as client:
+            while True:
+                with suppress(QuorateError):
+                    return await client.get("/a", timeout=0.2)
+
+    assert asyncio.run(asyncio.wait_for(read_until_connected(), limits.WAIT_MAX)).data == b"x"
+
+
+@pytest.mark.parametrize(
+    ("resolved", "expected"),
+    [
+        ("::1 ::2 ::3 127.0.0.1 127.0.0.2", "::1 127.0.0.1 ::2 127.0.0.2 ::3"),
+        ("127.0.0.1 ::3 ::2 ::1 127.0.0.2", "127.0.0.1 ::3 127.0.0.2 ::2 ::1"),
+    ],
+)
+def test_ipv6_and_ipv4_take_turns(monkeypatch, resolved, expected):
+    def target(ip):
+        return socket.AF_INET6 if ":" in ip else socket.AF_INET, socket.SOCK_STREAM, 0, "", (ip, 1)
+
+    monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: [target(ip) for ip in resolved.split()])
+    assert tcp._resolve("server.test", 1) == [target(ip) for ip in expected.split()]
 
 
 def test_next_server_is_tried_if_the_first_drops_packets(start_fake, dropping_address, in_order):

@@ -1,14 +1,15 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { connect, createServer, type Socket } from "node:net";
+import { connect, createServer, isIP, type Socket } from "node:net";
 import { test, type TestContext } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
 
 import { HttpProxy } from "../src/http2/http-proxy.js";
+import { alternateFamilies } from "../src/http2/tcp.js";
 import { Clock } from "./clock.js";
 import { HAS_IPV6, mockNames } from "./network.js";
-import { Peer } from "./peer.js";
+import { ignore, Peer } from "./peer.js";
 
 /** Other systems have only one IPv4 address on loopback, or reject connections if the backlog is full. */
 const needsLinux = { skip: process.platform !== "linux" };
@@ -94,6 +95,33 @@ test("a client passes an IP address that accepts connections but hangs", needsLi
   await Promise.all([authority, once(socket, "close")]);
 });
 
+test("a client reaches the tenth IP address of a name, after its first call has ended", needsLinux, async (context) => {
+  const peer = await Peer.start(context);
+  peer.onChannel = (channel) => channel.serve();
+  const hanging = createServer((socket) => socket.on("error", ignore).resume()).listen(peer.port, "127.0.0.2");
+  context.after(() => hanging.close());
+  await once(hanging, "listening");
+  const clock = new Clock(context);
+  mockNames(context, { "server.test": [...Array<string>(9).fill("127.0.0.2"), "127.0.0.1"] });
+  const client = peer.client({ failFast: true }, `server.test:${peer.port}`);
+  const shortCall = assert.rejects(client.get("/", { timeoutMs: 1_000 }), { reason: "TIMEOUT" });
+  for (let attempts = 0; attempts < 9; attempts++) {
+    await once(hanging, "connection");
+    clock.advance(250);
+  }
+  await shortCall;
+  assert.equal((await client.get("/")).text, "channel");
+});
+
+test("IPv6 and IPv4 take turns, beginning with the family of the first address", () => {
+  const orderOf = (resolved: string[]) => {
+    const addresses = resolved.map((address) => ({ address, family: isIP(address) }));
+    return alternateFamilies(addresses).map(({ address }) => address);
+  };
+  assert.equal(orderOf(["::1", "::2", "::3", "127.0.0.1", "127.0.0.2"]).join(" "), "::1 127.0.0.1 ::2 127.0.0.2 ::3");
+  assert.equal(orderOf(["127.0.0.1", "::3", "::2", "::1", "127.0.0.2"]).join(" "), "127.0.0.1 ::3 127.0.0.2 ::2 ::1");
+});
+
 test("the proxy is that of the environment, unless NO_PROXY covers the server", () => {
   const nameOf = (server: string, environment: Record<string, string>) =>
     HttpProxy.find(new URL(`https://${server}`), environment)?.name;
@@ -125,5 +153,6 @@ test("a proxy with TLS is refused", async () => {
   const server = new URL("https://a.example:7181");
   const proxy = HttpProxy.find(server, { HTTPS_PROXY: "https://u:secret@proxy.invalid" })!;
   assert.equal(proxy.name, "the proxy https://proxy.invalid (HTTPS_PROXY)");
-  await assert.rejects(proxy.connect(server, AbortSignal.abort()), /no TLS to proxies/);
+  const unused = () => assert.fail("the client has connected");
+  await assert.rejects(proxy.connect(server, AbortSignal.abort(), unused, unused), /no TLS to proxies/);
 });

@@ -6,7 +6,7 @@ import tls from "node:tls";
 
 import { unlessAborted } from "../abort.js";
 import type { Address } from "../address.js";
-import { type Connection, withinDialLimit } from "../connections.js";
+import type { Connection } from "../connections.js";
 import type { Freshness } from "../freshness.js";
 import { REFLECTION_PATH, REFLECTION_REQUEST, requireTenantSupport } from "../tenant-support.js";
 import { explain, readTlsOptions, type TlsOptions } from "../tls.js";
@@ -46,13 +46,13 @@ export async function dialHttp2(address: Address, signal: AbortSignal, options: 
       throw explain(error);
     });
   };
+  const discard = (late: Connection) => late.close();
   try {
-    return await withinDialLimit(signal, (signal) => connectTcp(url, signal, handshake, (late) => late.close()));
+    return await connectTcp(url, signal, handshake, discard);
   } catch (direct) {
     const proxy = isReached ? undefined : HttpProxy.find(url);
     if (!proxy) throw direct;
-    const throughProxy = async (signal: AbortSignal) => handshake(await proxy.connect(url, signal), signal);
-    return withinDialLimit(signal, throughProxy).catch((cause: Error) => {
+    return proxy.connect(url, signal, handshake, discard).catch((cause: Error) => {
       throw new Error(`${(direct as Error).message}; through ${proxy.name}: ${cause.message}`, { cause });
     });
   }

@@ -35,21 +35,26 @@ export class HttpProxy {
     return this.url ? `the proxy ${this.url.origin} (${this.variable})` : `the proxy in ${this.variable}`;
   }
 
-  /** Returns a connection that the proxy forwards to the server. */
-  async connect(server: URL, signal: AbortSignal): Promise<Socket> {
+  /** Like {@link connectTcp}, but `handshake` gets a connection that the proxy forwards to the server. */
+  async connect<T>(
+    server: URL,
+    signal: AbortSignal,
+    handshake: (socket: Socket, signal: AbortSignal) => Promise<T>,
+    discard: (late: T) => void,
+  ): Promise<T> {
     if (!this.url) throw new Error("its address is invalid: write http://host:port");
     if (this.url.protocol !== "http:") throw new Error("this client has no TLS to proxies: use a proxy with http://");
     const { username, password } = this.url;
     const credentials = Buffer.from(unescape(`${username}:${password}`)).toString("base64");
     const path = `${server.hostname}:${portOf(server)}`;
     const headers = { host: path, ...((username || password) && { "proxy-authorization": `Basic ${credentials}` }) };
-    const handshake = async (socket: Socket, signal: AbortSignal) => {
+    const throughTunnel = async (socket: Socket, signal: AbortSignal) => {
       const tunnel = request({ method: "CONNECT", path, headers, createConnection: () => socket }).end();
       const [{ statusCode = 0 }] = (await unlessAborted(once(tunnel, "connect"), signal)) as [IncomingMessage];
       if (statusCode < 200 || statusCode > 299) throw new Error(`HTTP status ${statusCode}`);
-      return socket;
+      return handshake(socket, signal);
     };
-    return connectTcp(this.url, signal, handshake, (late) => late.destroy());
+    return connectTcp(this.url, signal, throughTunnel, discard);
   }
 }
 

@@ -6,6 +6,7 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 
 import { unlessAborted } from "../abort.js";
+import { withinDialLimit } from "../connections.js";
 import { race } from "../race.js";
 
 /** Returns the host of a URL as sockets need it: an IPv6 address without its brackets. */
@@ -20,7 +21,8 @@ export function portOf(url: URL): number {
 
 /**
  * Connects to the first IP address of the host at which the handshake succeeds. TCP alone proves nothing: the kernel of
- * a hanging server still accepts connections.
+ * a hanging server still accepts connections. The lookup and each attempt have their own time limit, so that addresses
+ * that hang do not use up the time of later ones.
  */
 export async function connectTcp<T>(
   url: URL,
@@ -28,7 +30,7 @@ export async function connectTcp<T>(
   handshake: (socket: Socket, signal: AbortSignal) => Promise<T>,
   discard: (late: T) => void,
 ): Promise<T> {
-  const attempt = async ({ address }: LookupAddress, signal: AbortSignal) => {
+  const connectTo = async (address: string, signal: AbortSignal) => {
     // The handshake reports later errors.
     const socket = connect({ host: address, port: portOf(url), noDelay: true }).on("error", () => undefined);
     try {
@@ -39,7 +41,10 @@ export async function connectTcp<T>(
       throw error;
     }
   };
-  return race(alternateFamilies(await unlessAborted(lookUp(hostOf(url)), signal)), signal, attempt, discard);
+  const attempt = ({ address }: LookupAddress, signal: AbortSignal) =>
+    withinDialLimit(signal, (signal) => connectTo(address, signal));
+  const addresses = await withinDialLimit(signal, (signal) => unlessAborted(lookUp(hostOf(url)), signal));
+  return race(alternateFamilies(addresses), signal, attempt, discard);
 }
 
 function lookUp(host: string): Promise<LookupAddress[]> {
@@ -49,7 +54,7 @@ function lookUp(host: string): Promise<LookupAddress[]> {
 }
 
 /** Lets IPv4 and IPv6 take turns, because a network often drops the packets of one family. */
-function alternateFamilies(addresses: LookupAddress[]): LookupAddress[] {
+export function alternateFamilies(addresses: LookupAddress[]): LookupAddress[] {
   const preferred = addresses.filter(({ family }) => family === addresses[0]!.family);
   const others = addresses.filter((address) => !preferred.includes(address));
   return [...preferred.flatMap((address) => [address, ...others.splice(0, 1)]), ...others];

@@ -3,14 +3,17 @@ package io.github.quorate.client.internal;
 import io.github.quorate.client.internal.http2.Http2Connection;
 import io.github.quorate.client.internal.http2.Route;
 import java.io.IOException;
+import java.net.Inet6Address;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.UnknownHostException;
 import java.security.GeneralSecurityException;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeoutException;
+import java.util.function.Function;
 import javax.net.ssl.SSLContext;
 import org.jspecify.annotations.Nullable;
 
@@ -65,22 +68,53 @@ final class Dialer {
           new ConnectException(
               "invalid host: write one name of letters, digits, hyphens and dots"));
     }
-    return resolve(address.host())
-        .thenComposeAsync(
-            ips ->
-                DialRace.run(
-                    ips,
-                    ip -> connector.connect(direct(address, ip)),
-                    settings.network().headStart(),
-                    delays),
-            delays.executor())
-        .thenApply(DialRace.Winner::channel)
+    return dialHost(address.host(), ip -> connector.connect(direct(address, ip)))
         .exceptionallyComposeAsync(
             failure ->
                 Futures.cause(failure) instanceof ConnectException direct && address.isEncrypted()
                     ? dialThroughProxy(address, connector, direct)
                     : CompletableFuture.failedFuture(failure),
             delays.executor());
+  }
+
+  /** Returns the first connection through one of the IP addresses of a host. */
+  private CompletableFuture<Http2Connection> dialHost(
+      String host, Function<InetAddress, CompletableFuture<Http2Connection>> dial) {
+    Duration headStart = settings.network().headStart();
+    return resolve(host)
+        .thenApply(Dialer::alternateFamilies)
+        .thenComposeAsync(ips -> DialRace.run(ips, dial, headStart, delays), delays.executor())
+        .thenApply(DialRace.Winner::channel);
+  }
+
+  /**
+   * Lets IPv6 and IPv4 take turns, because a network may drop all packets of one family (RFC 8305,
+   * section 4). The family of the first address begins, and each family keeps its order.
+   */
+  static List<InetAddress> alternateFamilies(List<InetAddress> ips) {
+    List<InetAddress> preferred = new ArrayList<>();
+    List<InetAddress> others = new ArrayList<>();
+    for (InetAddress ip : ips) {
+      if (isIpv6(ip) == isIpv6(ips.get(0))) {
+        preferred.add(ip);
+      } else {
+        others.add(ip);
+      }
+    }
+    List<InetAddress> ordered = new ArrayList<>();
+    for (int i = 0; i < Math.max(preferred.size(), others.size()); i++) {
+      if (i < preferred.size()) {
+        ordered.add(preferred.get(i));
+      }
+      if (i < others.size()) {
+        ordered.add(others.get(i));
+      }
+    }
+    return ordered;
+  }
+
+  private static boolean isIpv6(InetAddress ip) {
+    return ip instanceof Inet6Address;
   }
 
   private CompletableFuture<List<InetAddress>> resolve(String host) {
@@ -119,8 +153,8 @@ final class Dialer {
     if (proxy == null) {
       throw direct;
     }
-    return connector
-        .connect(socket -> proxy.connect(socket, address))
+    return dialHost(
+            proxy.host(), ip -> connector.connect(socket -> proxy.connect(socket, ip, address)))
         .exceptionallyCompose(
             failure ->
                 CompletableFuture.failedFuture(

@@ -114,9 +114,8 @@ record HttpProxy(
             text.replaceAll("%(?!\\p{XDigit}{2})", "%25").replace("+", "%2B"), UTF_8);
   }
 
-  /** Connects a blocking socket to a server, through this proxy. */
-  void connect(SocketChannel socket, Address server) throws IOException {
-    InetAddress address = InetAddress.getByName(host);
+  /** Connects a blocking socket to a server, through one of the IP addresses of this proxy. */
+  void connect(SocketChannel socket, InetAddress address, Address server) throws IOException {
     socket.connect(new InetSocketAddress(address, port));
     String request =
         "CONNECT %1$s HTTP/1.1\r\nHost: %1$s\r\n".formatted(server.authority())

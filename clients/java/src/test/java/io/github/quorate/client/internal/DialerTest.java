@@ -1,6 +1,7 @@
 package io.github.quorate.client.internal;
 
 import static io.github.quorate.client.Waiting.LONG;
+import static io.github.quorate.client.Waiting.until;
 import static io.github.quorate.client.internal.TestCalls.create;
 import static io.github.quorate.client.internal.TestCalls.failure;
 import static org.junit.jupiter.api.Assertions.assertEquals;
@@ -18,7 +19,9 @@ import java.net.ProxySelector;
 import java.net.ServerSocket;
 import java.net.UnknownHostException;
 import java.nio.channels.SocketChannel;
+import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -32,8 +35,13 @@ import org.junit.jupiter.params.provider.CsvSource;
 /** The ways to a server. All servers and proxies are on loopback. */
 class DialerTest {
   private static final InetAddress LOOPBACK = InetAddress.getLoopbackAddress();
+
+  /** Knows only the addresses of the proxy. */
   private static final NameService NO_NAMES =
       host -> {
+        if (host.equals("127.0.0.1") || host.equals("localhost")) {
+          return List.of(LOOPBACK);
+        }
         throw new UnknownHostException(host);
       };
 
@@ -127,6 +135,55 @@ class DialerTest {
     }
   }
 
+  /** All times are a fifth of the real ones. */
+  @Test
+  void tenthIpAddressIsReachedAlthoughEachCallerGivesUp() throws Exception {
+    InetAddress hanging = InetAddress.getByName("127.0.0.2");
+    assumeTrue(isLocal(hanging), "this machine has only one loopback address");
+    int port = server.address().port();
+    List<InetAddress> ips = new ArrayList<>(Collections.nCopies(9, hanging));
+    ips.add(LOOPBACK);
+    var settings =
+        new Settings(
+            List.of(new Address("server.test", port, false)),
+            () -> null,
+            /* serverName= */ null,
+            new Credentials(null, null),
+            /* connectTimeout= */ Duration.ofMillis(400),
+            /* requestTimeout= */ LONG,
+            /* failFast= */ false,
+            new Network(host -> ips, Map.of(), Duration.ofMillis(50)),
+            FakeServer.PATIENT,
+            StartRules.DEFAULT);
+    try (var listener = new ServerSocket(port, 50, hanging);
+        var transport = new Transport(settings)) {
+      ConnectionManager manager = transport.connections().forCalls();
+      until(
+          () -> {
+            manager.get().cancel(true);
+            return manager.established() != null;
+          });
+      assertEquals("/a", create(transport).get());
+    }
+  }
+
+  @ParameterizedTest
+  @CsvSource({
+    "::1 ::2 ::3 127.0.0.1 127.0.0.2, ::1 127.0.0.1 ::2 127.0.0.2 ::3",
+    "127.0.0.1 ::3 ::2 ::1 127.0.0.2, 127.0.0.1 ::3 127.0.0.2 ::2 ::1",
+  })
+  void ipv6AndIpv4TakeTurns(String resolved, String expected) throws Exception {
+    assertEquals(parseAll(expected), Dialer.alternateFamilies(parseAll(resolved)));
+  }
+
+  private static List<InetAddress> parseAll(String literals) throws UnknownHostException {
+    List<InetAddress> ips = new ArrayList<>();
+    for (String literal : literals.split(" ", -1)) {
+      ips.add(InetAddress.getByName(literal));
+    }
+    return ips;
+  }
+
   @Test
   void serverThatHangsIsPassedAndItsSocketIsClosed() throws Exception {
     try (var hanging = new ServerSocket(0, 1, LOOPBACK);
@@ -168,6 +225,15 @@ class DialerTest {
     String request = proxy.requests.get(0);
     assertTrue(request.startsWith("CONNECT server.test:7181 "), request);
     assertTrue(request.contains("Basic YW5uOnBAc3M="), request);
+  }
+
+  @Test
+  void eachIpAddressOfTheProxyIsTried() throws Exception {
+    InetAddress refusing = InetAddress.getByName("127.0.0.2");
+    NameService names =
+        host -> host.equals("proxy.test") ? List.of(refusing, LOOPBACK) : NO_NAMES.resolve(host);
+    var environment = Map.of("HTTPS_PROXY", "http://proxy.test:" + proxy.port());
+    assertConnects("https://server.test:7181", new Network(names, environment));
   }
 
   @Test
