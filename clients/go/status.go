@@ -3,6 +3,7 @@ package quorate
 import (
 	"context"
 	"strconv"
+	"strings"
 
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/codes"
@@ -57,6 +58,9 @@ func errorOfStatus(err error) (e *Error, isOfServer bool) {
 	}
 	if info == nil {
 		e.Reason = statusReasons[received.Code()].foreign
+		if isResetWithCancel(received) {
+			e.Reason = ErrConnectionLost
+		}
 		if e.Reason == ErrThrottled {
 			// A busy server states that it did not apply the write. A busy proxy may have forwarded it.
 			e.statedMaybeApplied = new(true)
@@ -76,6 +80,12 @@ func errorOfStatus(err error) (e *Error, isOfServer bool) {
 		e.statedMaybeApplied = new(stated == "true")
 	}
 	return e, true
+}
+
+// isResetWithCancel tells whether the peer has cut the response with RST_STREAM(CANCEL). The gRPC library reports that
+// as Canceled, which otherwise counts as an exceeded deadline. Only the message tells the two apart.
+func isResetWithCancel(received *status.Status) bool {
+	return received.Code() == codes.Canceled && strings.Contains(received.Message(), "RST_STREAM")
 }
 
 // numberIn returns a number in the metadata; 0 if it is missing.

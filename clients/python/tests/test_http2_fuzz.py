@@ -89,7 +89,7 @@ def outcome(data, piece_bytes):
 
 def test_undamaged_response_is_understood():
     data = b"".join(encode(*frame) for frame in valid_response())
-    assert outcome(data, 1) == ((2, "OK"), (0, "NOT_FOUND"), (0, "CANCELLED"), (0, "UNAVAILABLE"))
+    assert outcome(data, 1) == ((2, "OK"), (0, "NOT_FOUND"), (0, "UNAVAILABLE"), (0, "UNAVAILABLE"))
 
 
 def test_damaged_response_ends_streams_or_the_connection_however_it_is_split():

@@ -48,14 +48,16 @@ _CODES_BY_HTTP_STATUS = {
     b"503": Code.UNAVAILABLE,
     b"504": Code.UNAVAILABLE,
 }
-"""As in gRPC's specification, like the next table."""
+"""As in gRPC's specification."""
 
 _CODES_BY_RESET = {
     frames.REFUSED_STREAM: Code.UNAVAILABLE,
-    frames.CANCEL: Code.CANCELLED,
+    frames.CANCEL: Code.UNAVAILABLE,
     frames.ENHANCE_YOUR_CALM: Code.RESOURCE_EXHAUSTED,
     frames.INADEQUATE_SECURITY: Code.PERMISSION_DENIED,
 }
+"""As in gRPC's specification, except for `CANCEL`. The status `CANCELLED` would count as an exceeded deadline, and a
+read that a proxy has cut would not be sent again."""
 
 
 @dataclass(frozen=True)

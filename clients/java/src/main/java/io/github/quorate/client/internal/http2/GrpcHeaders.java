@@ -101,12 +101,15 @@ final class GrpcHeaders {
     }
   }
 
-  /** Returns the status for the error code of a reset. */
+  /**
+   * Returns the status for the error code of a reset. gRPC's specification has {@code CANCELLED}
+   * for {@code CANCEL}, but that status counts as an exceeded deadline, and a read that a proxy has
+   * cut would not be sent again.
+   */
   static Status ofReset(int error) {
     Status status =
         switch (error) {
-          case Frames.ERROR_REFUSED_STREAM -> Status.UNAVAILABLE;
-          case Frames.ERROR_CANCEL -> Status.CANCELLED;
+          case Frames.ERROR_REFUSED_STREAM, Frames.ERROR_CANCEL -> Status.UNAVAILABLE;
           case Frames.ERROR_ENHANCE_YOUR_CALM -> Status.RESOURCE_EXHAUSTED;
           default -> Status.INTERNAL;
         };

@@ -362,7 +362,7 @@ class Http2ConnectionTest {
   @Test
   void undamagedResponseOfTheFuzzerIsUnderstood() throws Exception {
     assertEquals(
-        List.of("2 OK", "0 NOT_FOUND", "0 CANCELLED", "0 UNAVAILABLE"),
+        List.of("2 OK", "0 NOT_FOUND", "0 UNAVAILABLE", "0 UNAVAILABLE"),
         outcomeOf(ResponseFuzzer.encode(ResponseFuzzer.validResponse())));
   }
 
