@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,6 +20,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	quorate "github.com/quorate/quorate/clients/go"
+	"github.com/quorate/quorate/clients/go/internal/serverlog"
 	"github.com/quorate/quorate/clients/go/quoratepb"
 	"github.com/quorate/quorate/clients/go/quoratetest"
 )
@@ -97,9 +99,12 @@ const (
 func startEnsemble(t *testing.T, servers int, silenceLimit string) ensemble {
 	t.Helper()
 	port := reservePorts(t, 10*servers)
-	command := exec.Command(program(t), "dev-cluster", "--servers", strconv.Itoa(servers), "--data-dir", t.TempDir(),
+	directory := t.TempDir()
+	command := exec.Command(program(t), "dev-cluster", "--servers", strconv.Itoa(servers), "--data-dir", directory,
 		"--base-port", strconv.Itoa(port), "--zookeeper-port", strconv.Itoa(port+3), "--print-addresses", "json")
 	command.Env = append(os.Environ(), silenceLimit)
+	var log strings.Builder
+	command.Stderr = &log
 	output, err := command.StdoutPipe()
 	check(t, err)
 	if err := command.Start(); err != nil {
@@ -108,6 +113,8 @@ func startEnsemble(t *testing.T, servers int, silenceLimit string) ensemble {
 	t.Cleanup(func() {
 		command.Process.Signal(syscall.SIGTERM)
 		command.Wait()
+		serverlog.Check(t, log.String())
+		checkLogFiles(t, directory)
 	})
 	var started ensemble
 	if err := json.NewDecoder(output).Decode(&started); err != nil {
@@ -117,6 +124,17 @@ func startEnsemble(t *testing.T, servers int, silenceLimit string) ensemble {
 		started[i].parent = command.Process
 	}
 	return started
+}
+
+// checkLogFiles checks the standard error of the servers, which dev-cluster keeps in its directory.
+func checkLogFiles(t *testing.T, directory string) {
+	files, err := filepath.Glob(filepath.Join(directory, "server-*.log"))
+	check(t, err)
+	for _, file := range files {
+		log, err := os.ReadFile(file)
+		check(t, err)
+		serverlog.Check(t, string(log))
+	}
 }
 
 // connect returns a client for all servers, which ends with the test.

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"testing"
+
+	"github.com/quorate/quorate/clients/go/internal/serverlog"
 )
 
 var conformanceAddress = flag.String("conformance", "", "run operations from stdin on the server at this address")
@@ -13,6 +15,7 @@ var conformanceAddress = flag.String("conformance", "", "run operations from std
 func TestMain(m *testing.M) {
 	flag.Parse()
 	if *conformanceAddress == "" {
+		serverlog.IsChecked = true
 		os.Exit(m.Run())
 	}
 	if err := runConformance(*conformanceAddress, os.Stdin, os.Stdout); err != nil {

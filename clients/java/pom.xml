@@ -268,6 +268,7 @@
         <configuration>
           <systemPropertyVariables>
             <quorate.jar>${project.build.directory}/${project.build.finalName}.jar</quorate.jar>
+            <quorate.checkServerLog>true</quorate.checkServerLog>
             <!-- For the tests with `@Execution(CONCURRENT)`, which mostly wait. -->
             <junit.jupiter.execution.parallel.enabled>true</junit.jupiter.execution.parallel.enabled>
             <junit.jupiter.execution.parallel.config.dynamic.factor>

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	quorate "github.com/quorate/quorate/clients/go"
+	"github.com/quorate/quorate/clients/go/internal/serverlog"
 )
 
 // patience limits the start and the end of a server. Both take a fraction of a second, except on a very busy machine.
@@ -65,6 +66,7 @@ func Start(t testing.TB, flags ...string) *Server {
 		if err := command.Wait(); err != nil || t.Failed() {
 			t.Logf("log of the server (%v):\n%s", command.ProcessState, &log)
 		}
+		serverlog.Check(t, log.String())
 	})
 	server := &Server{}
 	if err = json.NewDecoder(output).Decode(server); !limit.Stop() {

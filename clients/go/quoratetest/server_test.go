@@ -14,6 +14,7 @@ import (
 	"time"
 
 	quorate "github.com/quorate/quorate/clients/go"
+	"github.com/quorate/quorate/clients/go/internal/serverlog"
 )
 
 func TestMain(m *testing.M) {
@@ -22,6 +23,7 @@ func TestMain(m *testing.M) {
 		return
 	}
 	patience = 2 * time.Minute
+	serverlog.IsChecked = true
 	m.Run()
 }
 

@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import limits
 import pytest
+import server_log
 from ensemble import Ensemble
 from fake_server import FakeServer
 from raw_server import RawServer
@@ -14,6 +15,8 @@ from quorate_client import session, session_state
 from quorate_client.testing import Server, find_program
 
 pytest_plugins = ["quorate_client.pytest_plugin"]
+
+server_log.check_each_server()
 
 
 @pytest.fixture(autouse=True)

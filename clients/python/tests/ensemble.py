@@ -9,6 +9,8 @@ import subprocess
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
+import server_log
+
 
 def reserve_ports(count):
     """Returns the first of consecutive ports, and the UDP sockets that reserve them, as in `tests/harness/ports.rs`."""
@@ -24,6 +26,7 @@ def reserve_ports(count):
 class Ensemble:
     def __init__(self, program: str, directory: Path):
         self._program = program
+        self._directory = directory
         port, self._reservations = reserve_ports(30)
         ports = ["--base-port", str(port), "--zookeeper-port", str(port + 3)]
         options = ["--data-dir", directory, *ports, "--print-addresses", "json"]
@@ -53,3 +56,5 @@ class Ensemble:
         self._process.wait()
         self._process.stdout.close()
         self._reservations.close()
+        logs = [self._directory / "log", *self._directory.glob("server-*.log")]
+        server_log.check(b"\n".join(log.read_bytes() for log in logs))

@@ -22,6 +22,8 @@ export interface TestServerOptions {
   setEnv?: boolean;
   /** Time limit of the start, and of the stop. Default: 30,000 ms. */
   timeoutMs?: number;
+  /** @internal Gets each line of the server's standard error. */
+  onLogLine?: (line: string) => void;
 }
 
 export interface TestServer extends AsyncDisposable {
@@ -51,6 +53,7 @@ export async function startServer(
   });
   let log = "";
   child.stderr.setEncoding("utf8").on("data", (text: string) => (log = (log + text).slice(-LOG_LENGTH_MAX)));
+  if (options.onLogLine) createInterface(child.stderr).on("line", options.onLogLine);
   const ended = new Promise<void>((resolve) => child.once("close", () => resolve()));
   const pipes = [child.stdin, child.stdout, child.stderr] as Socket[];
   const kill = () => {

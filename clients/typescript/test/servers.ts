@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import { randomInt } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
+import { closeSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -122,9 +122,26 @@ export async function until(condition: () => unknown): Promise<void> {
   }
 }
 
+/** What no process may ever log: a panic or an internal error. */
+const FORBIDDEN = /panicked at|ERROR.*(internal error|code="?INTERNAL)/;
+
+/** Fails the file of tests for each forbidden line. An exception would skip the clean-ups that stop other processes. */
+function checkLog(log: string): void {
+  for (const line of log.split("\n")) {
+    if (!FORBIDDEN.test(line)) continue;
+    console.error(`a process has logged what must never happen: ${line}`);
+    process.exitCode = 1;
+  }
+}
+
 /** Starts a server with a patient client. */
 export const startServer: typeof testing.startServer = (context, options) =>
-  testing.startServer(context, { timeoutMs: WAIT_MAX_MS, ...options, client: { ...patient, ...options?.client } });
+  testing.startServer(context, {
+    timeoutMs: WAIT_MAX_MS,
+    onLogLine: checkLog,
+    ...options,
+    client: { ...patient, ...options?.client },
+  });
 
 /** Starts three servers. Only impatient ones take a short silence for a failure. */
 export async function startEnsemble({ isImpatient = false } = {}): Promise<Ensemble> {
@@ -148,6 +165,10 @@ export async function startEnsemble({ isImpatient = false } = {}): Promise<Ensem
     async stop() {
       child.kill("SIGTERM");
       await exit;
+      checkLog(readFileSync(join(home, "log"), "utf8"));
+      for (const name of readdirSync(join(home, "data"))) {
+        if (name.endsWith(".log")) checkLog(readFileSync(join(home, "data", name), "utf8"));
+      }
       rmSync(home, { recursive: true, force: true });
     },
   };

@@ -1,7 +1,9 @@
-"""A pytest plugin for kazoo's tests: separate ports for concurrent runs, the tests that do not apply, and a race."""
+"""A pytest plugin for kazoo's tests: separate ports for concurrent runs, the tests that do not apply, a race, and a
+check of what the servers log."""
 
 import os
 import random
+import re
 import socket
 
 import pytest
@@ -19,6 +21,8 @@ FIRST_PORT, LAST_PORT = 12000, 27000
 CANDIDATE_STEP = 50
 # A port that a worker keeps, relative to its lowest port, so that no other run takes the ports before it.
 RESERVATION = CANDIDATE_STEP - 1
+# What no server may ever log: a panic or an internal error.
+FORBIDDEN = re.compile(r'panicked at|ERROR.*(internal error|code="?INTERNAL)')
 
 
 def is_free(port):
@@ -63,6 +67,19 @@ def pytest_configure(config):
 def pytest_collection_modifyitems(items):
     # These check kazoo's own build, and need its own KDC. `tests/compat/kerberos` tests kazoo with Kerberos.
     items[:] = [item for item in items if not any(name in item.nodeid for name in ("test_build.py", "GSSAPI"))]
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport():
+    """Fails a test during which a server logs a forbidden line. Servers inherit the standard error that pytest
+    captures, and the report of the teardown has that of all phases."""
+    report = yield
+    if report.when == "teardown" and not report.failed:
+        lines = [line for line in report.capstderr.splitlines() if FORBIDDEN.search(line)]
+        if lines:
+            report.outcome = "failed"
+            report.longrepr = "\n".join(["a server has logged what must never happen:", *lines])
+    return report
 
 
 @pytest.fixture(autouse=True)

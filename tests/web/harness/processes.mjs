@@ -1,12 +1,13 @@
 // Real processes of Quorate: servers, ensembles and gateways, each with its own directory. They are stopped at the end
-// of the test. If the test has failed, the logs of servers and gateways are printed.
+// of the test. If the test has failed, the logs of servers and gateways are printed. A panic or an internal
+// error in the standard error of a process fails the file of tests.
 
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { randomInt } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
-import { mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -34,6 +35,26 @@ function environment() {
   return { ...Object.fromEntries(others), QUORATE_THREADS: "3", QUORATE_SEGMENT_BYTES: "4MiB" };
 }
 
+/** What no process may ever log: a panic or an internal error. */
+const FORBIDDEN = /panicked at|ERROR.*(internal error|code="?INTERNAL)/;
+
+/** Fails the file of tests for each forbidden line. An exception would skip the clean-ups that stop other processes. */
+function checkLog(log) {
+  for (const line of log.split("\n")) {
+    if (!FORBIDDEN.test(line)) continue;
+    console.error(`a process has logged what must never happen: ${line}`);
+    process.exitCode = 1;
+  }
+}
+
+/** Checks the files `log` and `*.log` in a directory, which a failed start may not have created. */
+function checkLogFiles(path) {
+  if (!existsSync(path)) return;
+  for (const name of readdirSync(path)) {
+    if (name === "log" || name.endsWith(".log")) checkLog(readFileSync(join(path, name), "utf8"));
+  }
+}
+
 /** Runs a command of the program, and returns its output. */
 export function quorate(args, options = {}) {
   return execFileSync(findProgram(), args, { env: environment(), encoding: "utf8", ...options }).trim();
@@ -41,7 +62,8 @@ export function quorate(args, options = {}) {
 
 /** Starts a command of the program, which is killed at the end of the test `t`. */
 export function startQuorate(t, args) {
-  const child = spawn(findProgram(), args, { env: environment(), stdio: "ignore" });
+  const child = spawn(findProgram(), args, { env: environment(), stdio: ["ignore", "ignore", "pipe"] });
+  createInterface({ input: child.stderr }).on("line", checkLog);
   t.after(() => child.kill("SIGKILL"));
   return child;
 }
@@ -157,6 +179,7 @@ export class Server {
     t.after(async () => {
       await this.kill();
       if (t.passed === false) console.error(this.#process.log());
+      checkLogFiles(this.#home);
       rmSync(this.#home, { recursive: true, force: true });
     });
     await this.#launch(await freeAddress());
@@ -203,6 +226,8 @@ export class Ensemble {
     t.after(async () => {
       // On SIGTERM, this process stops its servers. With SIGKILL, they would continue to run.
       await ensemble.#process.end("SIGTERM");
+      checkLogFiles(ensemble.#home);
+      checkLogFiles(join(ensemble.#home, "data"));
       rmSync(ensemble.#home, { recursive: true, force: true });
     });
     const port = await freePorts(30);

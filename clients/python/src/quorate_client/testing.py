@@ -50,6 +50,7 @@ class Server:
         command = [program, "serve", "--temporary", "--stop-with-stdin", "--print-addresses", "json", *flags]
         with ExitStack() as stack, selectors.DefaultSelector() as selector:
             log = stack.enter_context(tempfile.TemporaryFile())
+            self._log = log  # the tests of this library check it
             self._process = stack.enter_context(subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=log))
             stack.callback(self._stop)
             assert self._process.stdout is not None

@@ -7,6 +7,7 @@ import com.google.gson.Gson;
 import com.google.gson.JsonArray;
 import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
+import io.github.quorate.client.internal.ServerLog;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
@@ -15,6 +16,7 @@ import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
+import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -48,7 +50,7 @@ final class TestEnsemble implements AutoCloseable {
                 "--base-port=" + port,
                 "--zookeeper-port=" + (port + 3),
                 "--print-addresses=json")
-            .redirectError(ProcessBuilder.Redirect.DISCARD);
+            .redirectError(directory.resolve("dev-cluster.log").toFile());
     // A busy machine must not cause elections.
     builder.environment().put("QUORATE_SYNC_LIMIT_MS", "10000");
     Process process = builder.start();
@@ -109,10 +111,18 @@ final class TestEnsemble implements AutoCloseable {
   public void close() throws IOException, InterruptedException {
     process.destroy();
     process.waitFor();
+    List<String> logged = new ArrayList<>();
+    try (DirectoryStream<Path> logs = Files.newDirectoryStream(directory, "*.log")) {
+      for (Path log : logs) {
+        // Unlike `readAllLines`, this accepts a character that a kill has cut.
+        logged.addAll(new String(Files.readAllBytes(log), UTF_8).lines().toList());
+      }
+    }
     try (Stream<Path> files = Files.walk(directory)) {
       for (Path file : files.sorted(Comparator.reverseOrder()).toList()) {
         Files.delete(file);
       }
     }
+    ServerLog.check(logged);
   }
 }

@@ -5,10 +5,13 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import io.github.quorate.client.QuorateClient;
 import io.github.quorate.client.SessionExpiredException;
 import io.github.quorate.client.internal.JsonFields;
+import io.github.quorate.client.internal.ServerLog;
 import java.io.IOException;
 import java.io.StringWriter;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
@@ -47,6 +50,9 @@ public final class QuorateServer
   private Map<String, String> addresses = Map.of();
   private @Nullable Process process;
   private @Nullable QuorateClient client;
+
+  /** Has the lines for {@link ServerLog} when the standard error of the server has ended. */
+  private CompletableFuture<List<String>> checkedLines = new CompletableFuture<>();
 
   /** Id of the class or test at whose end the server stops. */
   private @Nullable String owner;
@@ -87,22 +93,12 @@ public final class QuorateServer
     }
   }
 
-  private static Map<String, String> readAddresses(Process server)
+  private Map<String, String> readAddresses(Process server)
       throws IOException, InterruptedException {
     var errors = new StringWriter();
-    Thread logger =
-        inThread(
-            () ->
-                server
-                    .errorReader(UTF_8)
-                    .lines()
-                    .forEach(
-                        line -> {
-                          log.info("{}", line);
-                          if (errors.getBuffer().length() < LOG_CHARS_MAX) {
-                            errors.write("\n" + line);
-                          }
-                        }));
+    var allLines = new CompletableFuture<List<String>>();
+    checkedLines = allLines;
+    Thread logger = inThread(() -> readLog(server, errors, allLines));
     var lines = new LinkedBlockingQueue<String>();
     inThread(() -> lines.add(server.inputReader(UTF_8).lines().findFirst().orElse("")));
     String line = lines.poll(START_SECONDS, TimeUnit.SECONDS);
@@ -116,6 +112,29 @@ public final class QuorateServer
               .formatted(program(), line == null ? " within " + START_SECONDS + " s" : "", errors));
     }
     return found;
+  }
+
+  /** Logs the standard error of the server until it ends. {@code errors} gets its beginning. */
+  private static void readLog(
+      Process server, StringWriter errors, CompletableFuture<List<String>> allLines) {
+    List<String> kept = new ArrayList<>();
+    try {
+      server
+          .errorReader(UTF_8)
+          .lines()
+          .forEach(
+              line -> {
+                log.info("{}", line);
+                if (errors.getBuffer().length() < LOG_CHARS_MAX) {
+                  errors.write("\n" + line);
+                }
+                if (ServerLog.IS_CHECKED) {
+                  kept.add(line);
+                }
+              });
+    } finally {
+      allLines.complete(kept);
+    }
   }
 
   private static Thread inThread(Runnable task) {
@@ -200,6 +219,7 @@ public final class QuorateServer
   /** Closes the client, and stops the server. */
   @Override
   public void close() {
+    boolean wasRunning = process != null;
     if (client != null) {
       client.close();
     }
@@ -211,5 +231,8 @@ public final class QuorateServer
     client = null;
     process = null;
     addresses = Map.of();
+    if (wasRunning && ServerLog.IS_CHECKED) {
+      ServerLog.check(checkedLines.join());
+    }
   }
 }
