@@ -6,7 +6,7 @@
 use alloc::format;
 
 use quorate_tree::{Pending, Prepared, Tree};
-use quorate_types::{Code, Error, LeaderOp, Now, OutboxId, Proposal, Request, Response, Tag, Zxid};
+use quorate_types::{Code, Error, LeaderOp, Now, OutboxId, Proposal, Reply, Request, Response, Tag, Zxid};
 
 use crate::agreement::{Agreement, Serving};
 use crate::config::Config;
@@ -76,6 +76,15 @@ impl Context {
     /// Answers a client of this server from the state at `zxid`.
     pub(crate) fn answer_at(&mut self, zxid: Zxid, outbox: OutboxId, tag: Tag, response: Response) {
         self.pipeline.complete(outbox, tag, zxid, response, &mut self.effects);
+    }
+
+    /// Answers the write of a client of this server whose record was applied at `zxid`. A request gets only one reply: if
+    /// this server has lost its leader meanwhile, the client has already been told that the outcome is unknown.
+    pub(crate) fn answer_applied(&mut self, zxid: Zxid, outbox: OutboxId, tag: Tag, reply: Reply) {
+        self.forwarded.remove(&(outbox, tag));
+        if self.pipeline.awaits_write(outbox, tag) {
+            self.answer_at(zxid, outbox, tag, Ok(reply));
+        }
     }
 
     /// Answers with an error that says nothing about znodes, and so has no place in the order of txns.

@@ -266,8 +266,7 @@ impl Membership {
         }
         let Some((version, Route { server, outbox, tag })) = self.changing.take() else { return };
         if version == members.version && server == cx.config.server {
-            cx.forwarded.remove(&(outbox, tag));
-            cx.answer_at(zxid, outbox, tag, Ok(Reply::Reconfigured(members)));
+            cx.answer_applied(zxid, outbox, tag, Reply::Reconfigured(members));
         }
     }
 }

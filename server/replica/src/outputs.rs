@@ -204,9 +204,7 @@ impl Replica {
 
     fn answer_write(&mut self, zxid: Zxid, txn: &Txn) {
         if txn.route.server == self.cx.config.server {
-            let (outbox, tag) = (txn.route.outbox, txn.route.tag);
-            self.cx.forwarded.remove(&(outbox, tag));
-            self.cx.answer_at(zxid, outbox, tag, Ok(quorate_tree::reply(zxid, txn)));
+            self.cx.answer_applied(zxid, txn.route.outbox, txn.route.tag, quorate_tree::reply(zxid, txn));
         }
     }
 

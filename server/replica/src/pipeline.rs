@@ -263,6 +263,11 @@ impl Pipeline {
         }
     }
 
+    /// Whether the client of a write is still there, and has no reply yet.
+    pub(crate) fn awaits_write(&self, outbox: OutboxId, tag: Tag) -> bool {
+        self.lanes.get(&outbox).is_some_and(|lane| lane.write(tag).is_some())
+    }
+
     /// Emits a reply, in an ordered outbox only after all earlier ones.
     pub(crate) fn complete(&mut self, outbox: OutboxId, tag: Tag, zxid: Zxid, response: Response, out: &mut Effects) {
         let Some(lane) = self.lanes.get_mut(&outbox) else { return };

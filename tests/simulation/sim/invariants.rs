@@ -10,6 +10,7 @@
 //! | ReadYourWrites, MonotonicReads | `reads`, against every value that a znode had |
 //! | Timeliness | `timeliness`, at every reply to an anonymous reader |
 //! | SessionFifo | `order`, `pipelines`, and the clients themselves |
+//! | OneReply | `replies`, at every reply |
 //! | SessionFence | the clients themselves, when their session moves; `races` |
 //! | ClientZxid, SyncFresh, RealTime | the clients themselves, at every reply |
 //! | LifetimeTruth, TxnTimes | `lifetimes`; `quiescence` checks that znodes are deleted after their lifetime |
@@ -46,6 +47,7 @@ pub(crate) mod lifetimes;
 pub(crate) mod order;
 pub(crate) mod promises;
 pub(crate) mod reads;
+pub(crate) mod replies;
 pub(crate) mod restores;
 pub(crate) mod sessions;
 pub(crate) mod shared_znodes;
@@ -63,6 +65,7 @@ use self::lifetimes::Lifetimes;
 use self::order::CommitOrder;
 use self::promises::Promises;
 use self::reads::Reads;
+use self::replies::Replies;
 use self::restores::Restores;
 use self::sessions::Sessions;
 use self::shared_znodes::SharedZnodes;
@@ -78,6 +81,7 @@ pub(crate) struct Checker {
     pub(crate) reads: Reads,
     pub(crate) timeliness: Timeliness,
     pub(crate) order: CommitOrder,
+    pub(crate) replies: Replies,
     pub(crate) writes: Writes,
     pub(crate) shared_znodes: SharedZnodes,
     pub(crate) restores: Restores,
@@ -96,6 +100,7 @@ impl Checker {
             reads: Reads::default(),
             timeliness: Timeliness::new(staleness_ms),
             order: CommitOrder::default(),
+            replies: Replies::default(),
             writes: Writes::default(),
             shared_znodes: SharedZnodes::default(),
             restores: Restores::default(),

@@ -101,6 +101,7 @@ const RACE_MUTATIONS: &[(&str, &str)] = &[
     ("keep-alive-of-old-leader", "a keep-alive that was reported to a lost leader is confirmed by the next one"),
     ("no-fence", "the old owner of a session keeps it after another connection has attached it"),
     ("watch-resumes-across-access", "a resumed watch continues although its caller has gained or lost access"),
+    ("write-answered-twice", "a write whose outcome was reported as unknown gets another reply when it is applied"),
 ];
 
 /// Errors that the runs with one bad server find.

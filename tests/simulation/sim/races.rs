@@ -25,6 +25,7 @@ const SCENARIOS: &[fn(&mut World, [Id; 3])] = &[
     keep_alive_for_lost_leader,
     write_of_former_owner,
     access_gained_during_move,
+    write_outlives_leader,
 ];
 
 /// Seeds for each scenario. `QUORATE_TEST_SCALE` multiplies them.
@@ -183,6 +184,18 @@ fn access_gained_during_move(world: &mut World, [leader, former, next]: [Id; 3])
     permit(world, Perms::ALL);
     watch_for_a_while(world, next, watch);
     assert_eq!((watch.resumed, watch.compacted), (1, 1), "WatchAccess: a watch resumes although it has gained access");
+}
+
+/// A follower loses its leader, which has already proposed a forwarded write. The follower reports an unknown outcome, and
+/// then applies the txn. That must not answer the write again.
+fn write_outlives_leader(world: &mut World, [leader, follower, _]: [Id; 3]) {
+    let mut client = Client::new(world, follower, Order::None, None);
+    world.network.clog(leader, follower, world.now_us + PAUSE_US);
+    let response = client.call(world, create());
+    assert!(fails_with(response.as_ref(), Code::Unavailable), "the follower has kept its leader: {response:?}");
+    world.advance_by(2 * PAUSE_US);
+    let is_applied = fails_with(call(world, follower, create()).as_ref(), Code::NodeExists);
+    assert!(is_applied, "the write has not reached the leader");
 }
 
 fn watch_for_a_while(world: &mut World, server: Id, watch: &mut WatchChecker) {

@@ -120,6 +120,7 @@ impl Host for Surroundings<'_> {
     }
 
     fn on_delivery(&mut self, outbox: OutboxId, delivery: &Delivery) {
+        self.checker.replies.on_delivery(self.id, outbox, delivery);
         if matches!(delivery, Delivery::Close(_)) {
             self.ended.insert(outbox);
         }
