@@ -205,7 +205,7 @@ impl Builder {
         self
     }
 
-    /// Time limit of a connection attempt to one address. Default: 2 s. After 250 ms, the next one is tried, too,
+    /// Time limit of a connection attempt to one IP address. Default: 2 s. After 250 ms, the next one is tried, too,
     /// except with [`Builder::in_order`].
     #[must_use]
     pub fn connect_timeout(mut self, timeout: Duration) -> Builder {

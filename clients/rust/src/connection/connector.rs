@@ -15,7 +15,7 @@ use tokio::net::TcpStream;
 
 use super::address::is_loopback;
 use super::proxy::Proxy;
-use super::race;
+use super::race::{self, Race};
 
 /// Time after which the proxy is tried, too.
 const PROXY_DELAY: Duration = Duration::from_millis(500);
@@ -57,15 +57,16 @@ impl Connector {
         &self,
         host_and_port: &str,
         is_encrypted: bool,
+        race: &Race,
         handshake: &Handshake<'_, T>,
     ) -> io::Result<T> {
         match self {
             Connector::Tcp => {
                 let may_use_proxy = is_encrypted && !is_loopback(host_and_port);
                 let proxy = if may_use_proxy { Proxy::find(&Matcher::from_env(), host_and_port) } else { None };
-                connect_with(proxy, host_and_port, handshake).await
+                connect_with(proxy, host_and_port, race, handshake).await
             }
-            Connector::Custom(connect) => handshake(connect(host_and_port).await?).await,
+            Connector::Custom(connect) => race.limit(async { handshake(connect(host_and_port).await?).await }).await,
         }
     }
 }
@@ -80,17 +81,18 @@ impl fmt::Debug for Connector {
 async fn connect_with<T: Send>(
     proxy: Option<Proxy>,
     host_and_port: &str,
+    race: &Race,
     handshake: &Handshake<'_, T>,
 ) -> io::Result<T> {
     let is_reached = AtomicBool::new(false);
-    let direct = race::connect(host_and_port, |stream: TcpStream| {
+    let direct = race.connect(host_and_port, |stream: TcpStream| {
         is_reached.store(true, Ordering::Relaxed);
         handshake(Box::new(stream))
     });
     let through_proxy = async {
         let Some(proxy) = proxy.filter(|_| !is_reached.load(Ordering::Relaxed)) else { return Err(None) };
-        let stream = proxy.connect().await?;
-        Ok(handshake(Box::new(stream)).await?)
+        let attempt = async { handshake(Box::new(proxy.connect(race.timeout).await?)).await };
+        Ok(race.limit(attempt).await?)
     };
     let attempts = [Either::Left(async { direct.await.map_err(Some) }), Either::Right(through_proxy)];
     race::first_success(attempts, PROXY_DELAY).await.map_err(|errors| {
@@ -134,8 +136,9 @@ mod tests {
         });
         let (server, _port) = closed_address().await;
         let proxy = proxy(&format!("http://user:secret@{proxy_address}"), &server);
-        let mut stream =
-            connect_with(proxy, &server, &|io| Box::pin(async { Ok(io) })).await.expect("connected through the proxy");
+        let mut stream = connect_with(proxy, &server, &Race::new(Duration::MAX), &|io| Box::pin(async { Ok(io) }))
+            .await
+            .expect("connected through the proxy");
         stream.write_all(b"x").await.expect("open");
         let (request, byte) = serving.await.expect("served");
         assert!(request.starts_with(&format!("CONNECT {server} HTTP/1.1\r\n")), "{request}");
@@ -148,7 +151,7 @@ mod tests {
         let (server, _port) = closed_address().await;
         let (proxy_address, _proxy_port) = closed_address().await;
         let proxy = proxy(&format!("http://{proxy_address}"), &server);
-        let error = connect_with(proxy, &server, &|_| Box::pin(async { Ok(()) }))
+        let error = connect_with(proxy, &server, &Race::new(Duration::MAX), &|_| Box::pin(async { Ok(()) }))
             .await
             .expect_err("nothing listens")
             .to_string();

@@ -15,6 +15,7 @@ use super::authorized_channel::InProcess;
 use super::connector::{Connector, Io};
 use super::handshake_probe::HandshakeProbe;
 use super::intake::Intake;
+use super::race::Race;
 use crate::connection::standard_services;
 use crate::connection::tls::{self, Tls};
 use crate::error::root_cause;
@@ -52,7 +53,8 @@ pub(crate) struct Dialer {
     is_for_watches: bool,
     /// Settings of encrypted connections. If set, addresses without a scheme use TLS.
     tls: Option<Tls>,
-    timeout: Duration,
+    /// One for each of the `addresses`.
+    races: Arc<[Race]>,
     /// Whether connections to servers that ignore tokens fail.
     needs_token_support: bool,
 }
@@ -60,6 +62,7 @@ pub(crate) struct Dialer {
 impl Dialer {
     pub(crate) fn new(addresses: Vec<String>, connector: Connector, tls: Option<Tls>, timeout: Duration) -> Dialer {
         Dialer {
+            races: addresses.iter().map(|_| Race::new(timeout)).collect(),
             addresses,
             is_in_order: false,
             connector,
@@ -67,7 +70,6 @@ impl Dialer {
             intake: Arc::default(),
             is_for_watches: false,
             tls,
-            timeout,
             needs_token_support: false,
         }
     }
@@ -121,12 +123,11 @@ impl Dialer {
                 let shaking = self.handshake(host_and_port, tls.clone(), io);
                 shaking.map_err(|error| io::Error::other(refusal.get_or_init(|| error.to_string()).clone())).boxed()
             };
-            let connecting = self.connector.connect(host_and_port, is_encrypted, &handshake);
-            let failure = match tokio::time::timeout(self.timeout, connecting).await {
-                Ok(Ok(channel)) => return Ok(channel),
-                Ok(Err(error)) => error.to_string(),
-                Err(_) => format!("timed out after {:?}", self.timeout),
-            };
+            let failure =
+                match self.connector.connect(host_and_port, is_encrypted, &self.races[index], &handshake).await {
+                    Ok(channel) => return Ok(channel),
+                    Err(error) => error.to_string(),
+                };
             Err(format!("cannot connect to {address}: {}", refusal.get().unwrap_or(&failure)))
         })
     }

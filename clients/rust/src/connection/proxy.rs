@@ -1,6 +1,7 @@
 //! `Proxy`: an HTTP proxy that forwards connections (RFC 9110, section 9.3.6).
 
 use std::io;
+use std::time::Duration;
 
 use futures_util::future;
 use hyper_util::client::legacy::connect::proxy::Tunnel;
@@ -10,7 +11,7 @@ use tokio::net::TcpStream;
 use tonic::codegen::http::Uri;
 use tower::ServiceExt as _;
 
-use super::race;
+use super::race::Race;
 use crate::error::root_cause;
 
 /// Port of proxies whose address has none.
@@ -32,9 +33,9 @@ impl Proxy {
     }
 
     /// Connects to the server through the proxy.
-    pub(super) async fn connect(&self) -> io::Result<TcpStream> {
-        let connector = tower::service_fn(|proxy: Uri| async move {
-            race::connect(&address_of(&proxy)?, future::ok).await.map(TokioIo::new)
+    pub(super) async fn connect(&self, timeout: Duration) -> io::Result<TcpStream> {
+        let connector = tower::service_fn(move |proxy: Uri| async move {
+            Race::new(timeout).connect(&address_of(&proxy)?, future::ok).await.map(TokioIo::new)
         });
         let proxy = self.settings.uri();
         if proxy.scheme_str() != Some("http") {
@@ -98,7 +99,7 @@ mod tests {
         let url = format!("https://alice:secret@{}", listener.local_addr().expect("an address"));
         drop(listener);
         let proxy = Proxy::find(&Matcher::builder().https(url).build(), "server.example:7181").expect("a proxy");
-        let error = proxy.connect().await.expect_err("refused").to_string();
+        let error = proxy.connect(Duration::MAX).await.expect_err("refused").to_string();
         assert!(error.contains("no TLS to proxies") && !error.contains("secret"), "{error}");
     }
 
