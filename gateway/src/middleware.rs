@@ -23,8 +23,8 @@ use axum::extract::{MatchedPath, Request};
 use axum::response::{IntoResponse, Response};
 use futures_util::future::BoxFuture;
 use http::header::{
-    AUTHORIZATION, CACHE_CONTROL, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue,
-    LOCATION, VARY,
+    AUTHORIZATION, CACHE_CONTROL, CONNECTION, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, HeaderMap, HeaderName,
+    HeaderValue, LOCATION, VARY,
 };
 use http::request::Parts;
 use http::{Method, StatusCode, Uri, Version};
@@ -132,10 +132,11 @@ where
                     if lent.is_some_and(|lent| lent.has_waited()) && in_flight.resource == Resource::Locks {
                         in_flight.resource = Resource::LockWaits;
                     }
-                    if response.status().is_client_error() || response.status().is_server_error() {
-                        unread.discard().await;
-                    } else if in_flight.is_http2 {
+                    let has_failed = response.status().is_client_error() || response.status().is_server_error();
+                    if in_flight.is_http2 && !has_failed {
                         unread.discard_in_background();
+                    } else {
+                        in_flight.has_unread_body = !unread.discard().await;
                     }
                     Ok(in_flight.finish(response).await)
                 })
@@ -143,7 +144,7 @@ where
             Err(problem) => {
                 drop(body);
                 Box::pin(async move {
-                    unread.discard().await;
+                    in_flight.has_unread_body = !unread.discard().await;
                     Ok(in_flight.finish(problem.into_response()).await)
                 })
             }
@@ -180,6 +181,8 @@ struct InFlightRequest {
     tenant: Option<HeaderValue>,
     connection: Option<Connection>,
     is_http2: bool,
+    /// Whether the response precedes the end of the request's body.
+    has_unread_body: bool,
     method: Method,
     uri: Uri,
     resource: Resource,
@@ -209,6 +212,7 @@ impl InFlightRequest {
         InFlightRequest {
             connection: request.extensions().get().cloned(),
             is_http2: request.version() == Version::HTTP_2,
+            has_unread_body: false,
             method: request.method().clone(),
             uri: request.uri().clone(),
             resource,
@@ -421,6 +425,9 @@ impl InFlightRequest {
         self.gateway.cors.add_headers(self.origin.take(), headers);
         headers.insert(header::REQUEST_ID, std::mem::replace(&mut self.request_id, HeaderValue::from_static("")));
         headers.insert(CONTENT_TYPE_OPTIONS, NOSNIFF);
+        if self.has_unread_body && !self.is_http2 {
+            headers.insert(CONNECTION, HeaderValue::from_static("close"));
+        }
         response
     }
 

@@ -20,6 +20,7 @@ use quorate_net::connections::listener;
 use quorate_net::connections::poll_when_woken::PollWhenWoken;
 use quorate_net::connections::probed::Probed;
 use quorate_net::connections::protocol_sniffer::{HttpVersion, ProtocolSniffer};
+use quorate_net::connections::request_body::RequestBody;
 use quorate_net::flow::TRANSFER_BYTES;
 use quorate_net::memory::{PROCESS, Use};
 use quorate_net::tls::Io;
@@ -186,7 +187,7 @@ async fn serve_connection(Port { builders, routers, config }: &Port, stream: Tcp
                 connection.retire();
             }
             // A router is always ready.
-            router.clone().call(request)
+            router.clone().call(RequestBody::wrap(request))
         });
         let stream = TokioIo::new(stream);
         Some(match version {

@@ -2,6 +2,9 @@
 //!
 //! tonic keeps a buffer for each direction of a stream, which stays as large as the largest message has made it. Here
 //! each message has memory of its own, so a stream that waits has none.
+//!
+//! [`Messages`] takes the place of tonic's decoder, and so makes its checks: no message is compressed or above the limit,
+//! the body does not end within a message, and a response is complete only if it ends with `grpc-status: 0`.
 
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -27,10 +30,21 @@ pub fn encode(message: &impl prost::Message) -> Bytes {
     frame.into()
 }
 
+/// What shows that a body has no more messages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Ending {
+    /// The end of the body: for a request, and for a response that has its status in its headers.
+    Body,
+    /// The status in the trailers. A proxy that loses its server may end the body without one, and hyper reports
+    /// `RST_STREAM(NO_ERROR)` in the same way.
+    Trailers,
+}
+
 /// Splits a body into messages.
 #[derive(Debug)]
 pub struct Messages<B> {
     body: B,
+    ending: Ending,
     bytes_max: usize,
     /// What has arrived, and is in no message yet.
     rest: Bytes,
@@ -41,8 +55,8 @@ pub struct Messages<B> {
 }
 
 impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> Messages<B> {
-    pub fn new(body: B, bytes_max: usize) -> Messages<B> {
-        Messages { body, bytes_max, rest: Bytes::new(), partial: BytesMut::new(), length: None }
+    pub fn new(body: B, ending: Ending, bytes_max: usize) -> Messages<B> {
+        Messages { body, ending, bytes_max, rest: Bytes::new(), partial: BytesMut::new(), length: None }
     }
 
     /// Returns the next message, or `None` at the end. Must not be called after the end or an error.
@@ -97,11 +111,18 @@ impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> Messages<B> {
                 Some(Err(frame)) => frame.trailers_ref().and_then(Status::from_header_map),
                 None => None,
             };
-            return Poll::Ready(match status.filter(|status| status.code() != Code::Ok) {
-                Some(status) => Err(status),
-                None if self.begun_bytes() == 0 => Ok(None),
-                None => Err(Status::internal("the stream has ended within a message")),
-            });
+            return Poll::Ready(self.check_end(status).map(|()| None));
+        }
+    }
+
+    fn check_end(&self, status: Option<Status>) -> Result<(), Status> {
+        match status {
+            Some(status) if status.code() != Code::Ok => Err(status),
+            _ if self.begun_bytes() > 0 => Err(Status::internal("the stream has ended within a message")),
+            None if self.ending == Ending::Trailers => {
+                Err(Status::internal("the response was cut off: it has ended without a status"))
+            }
+            Some(_) | None => Ok(()),
         }
     }
 
@@ -132,7 +153,8 @@ mod tests {
         let frames = ["", "a", "", "a longer message", "b"].map(|text| encode(&text.to_owned()));
         let (all, expected) = (frames.concat(), frames.map(|frame| frame.slice(PREFIX_BYTES..)));
         for piece_bytes in 1..=all.len() {
-            let (mut messages, mut found) = (Messages::new(String::new(), 100), Vec::new());
+            let mut messages = Messages::new(String::new(), Ending::Body, 100);
+            let mut found = Vec::new();
             for piece in all.chunks(piece_bytes) {
                 messages.rest = Bytes::copy_from_slice(piece);
                 while let Poll::Ready(Ok(Some(message))) = messages.poll_next(&mut Context::from_waker(Waker::noop())) {
@@ -141,5 +163,18 @@ mod tests {
             }
             assert_eq!((&found[..], messages.partial.capacity()), (&expected[..], 0), "pieces of {piece_bytes}");
         }
+    }
+
+    #[test]
+    fn response_is_complete_only_with_the_status_ok() {
+        let code_of_end = |status: Option<Status>, begun: &[u8]| {
+            let mut messages = Messages::new(String::new(), Ending::Trailers, 100);
+            messages.partial.extend_from_slice(begun);
+            messages.check_end(status).map_err(|status| status.code())
+        };
+        assert_eq!(code_of_end(Some(Status::ok("")), b""), Ok(()));
+        assert_eq!(code_of_end(Some(Status::ok("")), b"\0"), Err(Code::Internal));
+        assert_eq!(code_of_end(Some(Status::aborted("")), b"\0"), Err(Code::Aborted));
+        assert_eq!(code_of_end(None, b""), Err(Code::Internal));
     }
 }

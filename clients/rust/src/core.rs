@@ -214,6 +214,27 @@ impl Core {
         call(self.authorize(deadline, connection).await?).await
     }
 
+    /// Starts a download, which cannot be repeated once its caller has used a part of it. Until then, it gets a second
+    /// attempt if the connection is lost: nothing notices that a connection has broken until a call uses it.
+    pub(crate) async fn start_download<T, C>(
+        &self,
+        deadline: Instant,
+        start: impl Fn(AuthorizedChannel) -> C,
+    ) -> Result<(Arc<Connection>, T), Error>
+    where
+        C: Future<Output = Result<T, Status>>,
+    {
+        let mut may_repeat = true;
+        loop {
+            let connection = self.connection(deadline).await?;
+            let call = |channel| self.await_reply(deadline, &connection, start(channel));
+            match self.call_with_token(deadline, &connection, call).await {
+                Err(error) if may_repeat && error.reason() == Reason::ConnectionLost => may_repeat = false,
+                outcome => return Ok((connection, outcome?)),
+            }
+        }
+    }
+
     /// Waits for the reply until the deadline. On failure, checks whether the connection has to be replaced.
     pub(crate) async fn await_reply<T>(
         &self,

@@ -1,9 +1,9 @@
-//! `UnreadBody`: the part of a request's body that a route has not read. The gateway reads and discards it if the
-//! request is rejected.
+//! `UnreadBody`: the part of a request's body that a route has not read. The gateway reads and discards it.
 //!
 //! A connection that is closed with unread data is reset, and a client that reads only after sending everything would
 //! never receive the response. So the gateway reads the rest of the body before it responds, unless the client waits
-//! for `100 Continue` and has not sent the body.
+//! for `100 Continue` and has not sent the body. With HTTP/1, a body that stays unread ends its connection, which the
+//! response has to say: otherwise the client may send its next request on that connection.
 //!
 //! If the end of an HTTP/2 request has not arrived when its response is complete, h2 resets the stream. After 1,024
 //! late frames for such streams, h2 closes the connection. So the gateway also reads the rest of a body if the request
@@ -28,7 +28,13 @@ const DISCARDED_BYTES_MAX: usize = 16 * 1024 * 1024;
 const DISCARD_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// `None` if the request has no body.
-pub(crate) struct UnreadBody(Option<oneshot::Receiver<Body>>);
+pub(crate) struct UnreadBody(Option<oneshot::Receiver<Rest>>);
+
+/// What a route leaves of a body. If the body is broken, or the client has not sent it, nothing is passed on.
+enum Rest {
+    Empty,
+    Unread(Body),
+}
 
 /// The body that the route reads. When the route drops it, the rest of the body returns to [`UnreadBody`].
 struct LentBody {
@@ -36,7 +42,7 @@ struct LentBody {
     /// The client has not sent the body: it waits for `100 Continue`, which has not been sent.
     awaits_continue: bool,
     /// Returns the rest of the body to [`UnreadBody`]. `None` after the end of the body.
-    owner: Option<oneshot::Sender<Body>>,
+    owner: Option<oneshot::Sender<Rest>>,
 }
 
 /// Lends the body of a request to a route.
@@ -50,22 +56,19 @@ pub(crate) fn lend(headers: &HeaderMap, body: Body) -> (Body, UnreadBody) {
 }
 
 impl UnreadBody {
-    /// Reads the rest of the body, for at most [`DISCARD_TIMEOUT`]. If the client is slower, its connection is closed.
-    pub(crate) async fn discard(self) {
-        let Some(unread) = self.0 else { return };
+    /// Reads the rest of the body, for at most [`DISCARD_TIMEOUT`]. Returns whether the body has ended.
+    pub(crate) async fn discard(self) -> bool {
+        let Some(unread) = self.0 else { return true };
         let reading = async {
             // If a route forwards the body to a server, it drops the body only when the server has closed the stream.
-            let Ok(mut body) = unread.await else { return };
-            let mut remaining = DISCARDED_BYTES_MAX;
-            while let Some(Ok(frame)) = body.frame().await {
-                let length = frame.data_ref().map_or(0, Bytes::len);
-                if length > remaining {
-                    return;
-                }
-                remaining -= length;
+            match unread.await {
+                Ok(Rest::Empty) => true,
+                // Boxed, so that this rare case does not enlarge the future of every request.
+                Ok(Rest::Unread(body)) => Box::pin(read_to_end(body)).await,
+                Err(_) => false,
             }
         };
-        let _ = time::timeout(DISCARD_TIMEOUT, reading).await;
+        time::timeout(DISCARD_TIMEOUT, reading).await.unwrap_or(false)
     }
 
     /// Like [`UnreadBody::discard`], but returns at once.
@@ -81,6 +84,28 @@ impl UnreadBody {
     }
 }
 
+/// Returns `false` if the body is broken, or longer than [`DISCARDED_BYTES_MAX`].
+async fn read_to_end(mut body: Body) -> bool {
+    let mut discarded_bytes = 0;
+    while discarded_bytes <= DISCARDED_BYTES_MAX {
+        match body.frame().await {
+            Some(Ok(frame)) => discarded_bytes += frame.data_ref().map_or(0, Bytes::len),
+            Some(Err(_)) => return false,
+            None => return true,
+        }
+    }
+    false
+}
+
+impl LentBody {
+    fn leave(&mut self, rest: Rest) {
+        if let Some(owner) = self.owner.take() {
+            // Without a receiver, the gateway does not wait for the rest of the body.
+            let _ = owner.send(rest);
+        }
+    }
+}
+
 impl http_body::Body for LentBody {
     type Data = Bytes;
     type Error = axum::Error;
@@ -92,8 +117,10 @@ impl http_body::Body for LentBody {
         // The first poll makes hyper send `100 Continue`.
         self.awaits_continue = false;
         let polled = Pin::new(&mut self.body).poll_frame(context);
-        if matches!(polled, Poll::Ready(None | Some(Err(_)))) {
-            self.owner = None;
+        match polled {
+            Poll::Ready(None) => self.leave(Rest::Empty),
+            Poll::Ready(Some(Err(_))) => self.owner = None,
+            Poll::Ready(Some(Ok(_))) | Poll::Pending => {}
         }
         polled
     }
@@ -109,9 +136,11 @@ impl http_body::Body for LentBody {
 
 impl Drop for LentBody {
     fn drop(&mut self) {
-        if let Some(owner) = self.owner.take().filter(|_| !self.awaits_continue && !self.body.is_end_stream()) {
-            // Without a receiver, the gateway does not wait for the rest of the body.
-            let _ = owner.send(std::mem::take(&mut self.body));
+        if self.body.is_end_stream() {
+            self.leave(Rest::Empty);
+        } else if self.owner.is_some() && !self.awaits_continue {
+            let body = std::mem::take(&mut self.body);
+            self.leave(Rest::Unread(body));
         }
     }
 }

@@ -2,9 +2,11 @@
 
 use std::sync::{Arc, OnceLock};
 
+use axum::body::Body;
 use axum::extract::Request;
 use axum::response::{IntoResponse as _, Response};
-use futures_util::{StreamExt as _, stream};
+use bytes::Bytes;
+use futures_util::{Stream, StreamExt as _, stream};
 use http::header::{ALLOW, CONTENT_DISPOSITION, CONTENT_LENGTH, HeaderValue};
 use http::{Method, StatusCode};
 use http_body_util::BodyExt as _;
@@ -142,26 +144,7 @@ pub(crate) async fn put(ForCaller(gateway): ForCaller, request: Request) -> Resu
         "a restore supports no conditions: remove If-Match and If-None-Match",
     )?;
     let body_end = Arc::new(OnceLock::new());
-    let body_end_writer = Arc::clone(&body_end);
-    // If the body is interrupted, this stream ends early, and the servers reject the incomplete backup.
-    let pieces = stream::unfold(request.into_body(), move |mut body| {
-        let body_end = Arc::clone(&body_end_writer);
-        async move {
-            loop {
-                let end = match body.frame().await {
-                    // Trailers are ignored.
-                    Some(Ok(frame)) => match frame.into_data() {
-                        Ok(piece) => return Some((piece, body)),
-                        Err(_) => continue,
-                    },
-                    Some(Err(_)) => BodyEnd::Interrupted,
-                    None => BodyEnd::Complete,
-                };
-                let _ = body_end.set(end);
-                return None;
-            }
-        }
-    });
+    let pieces = pieces_of_whole_body(request.into_body(), Arc::clone(&body_end));
     let mut restore = gateway.client.restore(pieces.boxed());
     if force_cluster {
         restore = restore.force_cluster();
@@ -183,4 +166,28 @@ pub(crate) async fn put(ForCaller(gateway): ForCaller, request: Request) -> Resu
     };
     let document = RestoredDocument { zxid: Hex(restored.zxid), backup_zxid: Hex(restored.backup_zxid) };
     Ok(ResponseBuilder::new(&gateway, StatusCode::OK, restored.zxid).json(&document).finish())
+}
+
+/// Returns the pieces of a body, and its last byte only once the body has ended. If it is interrupted, even after all its
+/// bytes, the servers get an incomplete backup, and reject it.
+fn pieces_of_whole_body(body: Body, body_end: Arc<OnceLock<BodyEnd>>) -> impl Stream<Item = Bytes> {
+    stream::unfold(Some((body, Bytes::new(), body_end)), async |state| {
+        let (mut body, last_byte, body_end) = state?;
+        match body.frame().await {
+            Some(Ok(frame)) => {
+                // Trailers are ignored.
+                let mut piece = Bytes::from([last_byte, frame.into_data().unwrap_or_default()].concat());
+                let last_byte = piece.split_off(piece.len().saturating_sub(1));
+                Some((piece, Some((body, last_byte, body_end))))
+            }
+            Some(Err(_)) => {
+                body_end.get_or_init(|| BodyEnd::Interrupted);
+                None
+            }
+            None => {
+                body_end.get_or_init(|| BodyEnd::Complete);
+                Some((last_byte, None))
+            }
+        }
+    })
 }

@@ -16,6 +16,7 @@ use quorate_net::connections::connection::Connection;
 use quorate_net::connections::poll_when_woken::PollWhenWoken;
 use quorate_net::connections::probed::Probed;
 use quorate_net::connections::protocol_sniffer::{HttpVersion, ProtocolSniffer};
+use quorate_net::connections::request_body::RequestBody;
 use quorate_net::flow::TRANSFER_BYTES;
 use quorate_net::subscribers::Subscribers;
 use quorate_net::threads::{self, THREADS_MAX};
@@ -210,7 +211,7 @@ impl Api {
             .keep_alive_interval(config.keepalive_interval)
             .keep_alive_timeout(config.keepalive_timeout)
             .initial_stream_window_size(config.stream_window_bytes)
-            .initial_connection_window_size(config.connection_window_bytes)
+            .initial_connection_window_size(config.connection_window_bytes())
             .max_send_buf_size(TRANSFER_BYTES)
             // gRPC does not use the `date` header.
             .auto_date_header(false);
@@ -333,7 +334,7 @@ impl hyper::service::Service<http::Request<Incoming>> for Service {
 
     fn call(&self, request: http::Request<Incoming>) -> Self::Future {
         let router = Arc::clone(&self.router);
-        let request = request.map(DrainOnDrop::new);
+        let request = RequestBody::wrap(request).map(DrainOnDrop::new);
         Box::pin(async move {
             if request.headers().contains_key(&RELAYED) {
                 stream_task::relay(&router.connection, request.uri().path());

@@ -7,6 +7,9 @@ use quorate_auth::{Digests, Logins};
 use quorate_proto::peer::v1::MemberAddress;
 use quorate_types::ServerId;
 
+/// What the window of a connection has beyond those of its streams. h2 announces freed bytes late, when they have added up.
+const SPARE_STREAM_WINDOWS: u32 = 24;
+
 /// A new or lower limit would break existing clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
@@ -42,11 +45,6 @@ pub struct Config {
     pub connection_age_grace: Duration,
     /// Flow-control window of a stream.
     pub stream_window_bytes: u32,
-    /// Flow-control window of a connection. It is far larger than the traffic needs, because hyper derives another
-    /// limit from it: h2 closes a connection whose unread small frames, at 256 bytes each, take half of the window.
-    /// Clients such as grpc-go send each message in a frame of its own, and 50,000 of them fit into the window of one
-    /// stream. The unread bytes of a stream are still limited by its own window.
-    pub connection_window_bytes: u32,
     /// Polling interval of health watches.
     pub health_interval: Duration,
 }
@@ -69,7 +67,6 @@ impl Default for Config {
             connection_age_max: None,
             connection_age_grace: Duration::from_secs(10),
             stream_window_bytes: 256 * 1024,
-            connection_window_bytes: 128 * 1024 * 1024,
             health_interval: Duration::from_secs(1),
         }
     }
@@ -84,6 +81,16 @@ impl Config {
     pub fn for_txns(txn_bytes: usize) -> Config {
         let defaults = Config::default();
         Config { message_bytes_max: defaults.message_bytes_max.max(txn_bytes + txn_bytes / 2), ..defaults }
+    }
+
+    /// Flow-control window of a connection: more than the windows of all its streams. A message that waits for memory
+    /// leaves the window of its stream unread, and such streams must not keep the others from sending.
+    ///
+    /// hyper derives another limit from this window: h2 closes a connection whose unread small frames, at 256 bytes each,
+    /// take half of it. Clients such as grpc-go send each message in a frame of its own, and 50,000 of them fit into the
+    /// window of one stream.
+    pub(crate) fn connection_window_bytes(&self) -> u32 {
+        (self.concurrent_streams_max + SPARE_STREAM_WINDOWS) * self.stream_window_bytes
     }
 }
 

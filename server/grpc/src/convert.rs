@@ -17,11 +17,12 @@ pub(super) use members::{
     members, members_response, parse_server_id, public_address, reconfigure, reconfigure_response, transfer_leadership,
     transfer_response,
 };
+pub(super) use quorate_net::internal_errors::unexpected_reply;
 pub(super) use read::{
     check_access, count_descendants, exists, get, get_acl, get_ephemerals, get_size, list_changes, list_children,
     multi_read, search, stream_tree, sync,
 };
-pub(super) use reply::{ReplyContext, channel_result, response, unexpected_reply};
+pub(super) use reply::{ReplyContext, channel_result, response};
 pub(super) use sessions::{end_session, end_session_response, list_sessions, list_sessions_response};
 pub(super) use tenant::{
     create_tenant, delete_tenant, delete_tenant_response, get_tenant, get_tenant_response, list_tenants,

@@ -1,14 +1,17 @@
 //! Enforces the deadline of a call: when its `grpc-timeout` has passed, the call ends with DEADLINE_EXCEEDED, even if
-//! its response has started.
+//! its response has started. A status can only follow a whole message, so within a message the stream is reset instead.
 
 use std::future::Future;
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use bytes::{Buf as _, Bytes};
 use futures_util::future::{self, Either};
 use http::{HeaderMap, HeaderName, HeaderValue};
 use http_body::Frame;
+use quorate_proto::framing::PREFIX_BYTES;
 use quorate_types::{Code, Error};
 use tokio::time::Sleep;
 use tonic::Status;
@@ -84,7 +87,7 @@ pub(super) async fn enforce(
             if http_body::Body::is_end_stream(&body) {
                 body
             } else {
-                Body::new(BodyWithDeadline { body: Some(body), sleep, idempotency })
+                Body::new(BodyWithDeadline { body: Some(body), sleep, idempotency, unsent_bytes: 0 })
             }
         }),
         Either::Right(((), _)) => deadline_exceeded(idempotency).into_http(),
@@ -105,25 +108,55 @@ struct BodyWithDeadline {
     body: Option<Body>,
     sleep: Pin<Box<Sleep>>,
     idempotency: Idempotency,
+    /// The rest of the message that has begun.
+    unsent_bytes: usize,
+}
+
+impl BodyWithDeadline {
+    /// Follows the messages in the data that goes out. No body splits the prefix of a message.
+    fn note_sent(&mut self, mut data: &[u8]) {
+        while data.len() > self.unsent_bytes {
+            let (mut prefix, rest) = data[self.unsent_bytes..].split_at(PREFIX_BYTES);
+            let _is_compressed = prefix.get_u8();
+            self.unsent_bytes = prefix.get_u32() as usize;
+            data = rest;
+        }
+        self.unsent_bytes -= data.len();
+    }
+
+    /// Returns the trailers, or an error by which hyper resets the stream, or closes a connection of HTTP/1.
+    fn end_at_deadline(&mut self) -> Result<Frame<Bytes>, Status> {
+        // Dropping the body cancels the call.
+        self.body = None;
+        let mut status = deadline_exceeded(self.idempotency);
+        if self.unsent_bytes > 0 {
+            // Clients take this code for their deadline, and the default code for a fault of the server.
+            status.set_source(Arc::new(h2::Error::from(h2::Reason::CANCEL)));
+            return Err(status);
+        }
+        let mut trailers = HeaderMap::new();
+        status.add_header(&mut trailers)?;
+        Ok(Frame::trailers(trailers))
+    }
 }
 
 impl http_body::Body for BodyWithDeadline {
-    type Data = bytes::Bytes;
+    type Data = Bytes;
     type Error = Status;
 
-    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<bytes::Bytes>, Status>>> {
+    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
         // Polled before the body, because the body may always have data ready.
         if !self.is_end_stream() && self.sleep.as_mut().poll(cx).is_ready() {
-            // Dropping the body cancels the call.
-            self.body = None;
-            let mut trailers = HeaderMap::new();
-            let added = deadline_exceeded(self.idempotency).add_header(&mut trailers);
-            return Poll::Ready(Some(added.map(|()| Frame::trailers(trailers))));
+            return Poll::Ready(Some(self.end_at_deadline()));
         }
-        match &mut self.body {
-            Some(body) => Pin::new(body).poll_frame(cx),
-            None => Poll::Ready(None),
+        let Some(body) = &mut self.body else { return Poll::Ready(None) };
+        let frame = ready!(Pin::new(body).poll_frame(cx));
+        if let Some(Ok(frame)) = &frame
+            && let Some(data) = frame.data_ref()
+        {
+            self.note_sent(data);
         }
+        Poll::Ready(frame)
     }
 
     fn is_end_stream(&self) -> bool {
@@ -133,22 +166,30 @@ impl http_body::Body for BodyWithDeadline {
 
 #[cfg(test)]
 mod tests {
-    use futures_util::stream;
+    use futures_util::{StreamExt as _, stream};
     use http_body_util::{BodyExt, StreamBody};
     use prost::Message;
 
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn response_ends_at_its_deadline_while_data_is_ready() {
-        let frames = stream::repeat_with(|| Ok::<_, Status>(Frame::data(bytes::Bytes::from_static(b"x"))));
-        let call = future::ready(http::Response::new(Body::new(StreamBody::new(frames))));
-        let mut body = enforce(Duration::from_secs(1), Idempotency::Read, call).await.into_body();
-        assert!(body.frame().await.unwrap().unwrap().is_data());
-        tokio::time::sleep(Duration::from_secs(2)).await;
-        let last = body.frame().await.unwrap().unwrap();
-        assert_eq!(last.trailers_ref().unwrap()["grpc-status"], "4");
-        assert!(body.frame().await.is_none());
+    async fn response_ends_at_its_deadline_with_a_status_only_between_messages() {
+        // Two messages in one piece, and one in three pieces.
+        let pieces: [&[u8]; 4] = [b"\0\0\0\0\0\0\0\0\0\x01a", b"\0\0\0\0\x02", b"b", b"c"];
+        for (sent, is_between_messages) in [true, true, false, false, true].into_iter().enumerate() {
+            let frames = stream::iter(pieces).cycle().map(|piece| Ok::<_, Status>(Frame::data(Bytes::from(piece))));
+            let call = future::ready(http::Response::new(Body::new(StreamBody::new(frames))));
+            let mut body = enforce(Duration::from_secs(1), Idempotency::Read, call).await.into_body();
+            for _ in 0..sent {
+                assert!(body.frame().await.unwrap().unwrap().is_data());
+            }
+            tokio::time::sleep(Duration::from_secs(2)).await;
+            match body.frame().await.unwrap() {
+                Ok(last) if is_between_messages => assert_eq!(last.trailers_ref().unwrap()["grpc-status"], "4"),
+                last => assert_eq!((last.is_err(), is_between_messages), (true, false), "after {sent} pieces"),
+            }
+            assert!(body.frame().await.is_none());
+        }
     }
 
     #[test]

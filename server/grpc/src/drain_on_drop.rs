@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::FutureExt;
-use http_body::{Body, Frame};
-use hyper::body::Incoming;
+use http_body::{Body, Frame, SizeHint};
+use quorate_net::connections::request_body::{BodyError, RequestBody};
 use tokio::runtime::Handle;
 
 /// Maximum time for the arrival of the discarded part. After it, the stream is reset.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum size of the discarded part: about as much as a client can send before it receives the response.
-const DRAINED_BYTES_MAX: usize = 256 * 1024;
+pub(super) const DRAINED_BYTES_MAX: usize = 256 * 1024;
 
 /// The body as it arrives. The server reads and discards the part that the call has not read.
 ///
@@ -27,13 +27,13 @@ const DRAINED_BYTES_MAX: usize = 256 * 1024;
 /// With HTTP/1, the last chunk can be as late. hyper would close the connection, although the response has not said so.
 pub(super) struct DrainOnDrop {
     /// `None` only during the drop.
-    body: Option<Incoming>,
+    body: Option<RequestBody>,
     /// Whether the drop reads and discards the rest of the request.
     drains_on_drop: bool,
 }
 
 impl DrainOnDrop {
-    pub(super) fn new(body: Incoming) -> DrainOnDrop {
+    pub(super) fn new(body: RequestBody) -> DrainOnDrop {
         DrainOnDrop { body: Some(body), drains_on_drop: true }
     }
 
@@ -45,9 +45,9 @@ impl DrainOnDrop {
 
 impl Body for DrainOnDrop {
     type Data = Bytes;
-    type Error = hyper::Error;
+    type Error = BodyError;
 
-    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, hyper::Error>>> {
+    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, BodyError>>> {
         match &mut self.body {
             Some(body) => Pin::new(body).poll_frame(cx),
             None => Poll::Ready(None),
@@ -56,6 +56,10 @@ impl Body for DrainOnDrop {
 
     fn is_end_stream(&self) -> bool {
         self.body.as_ref().is_none_or(Body::is_end_stream)
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.as_ref().map(Body::size_hint).unwrap_or_default()
     }
 }
 

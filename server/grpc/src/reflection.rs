@@ -29,6 +29,8 @@ impl Reflection {
             Builder::configure()
                 .include_reflection_service(false)
                 .register_encoded_file_descriptor_set(v1::FILE_DESCRIPTOR_SET)
+                // No method names the details of errors, but tools need their types to show them.
+                .register_encoded_file_descriptor_set(tonic_types::pb::FILE_DESCRIPTOR_SET)
                 .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
                 .register_encoded_file_descriptor_set(pb::v1::FILE_DESCRIPTOR_SET)
                 .register_encoded_file_descriptor_set(pb::v1alpha::FILE_DESCRIPTOR_SET)

@@ -11,7 +11,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use prost::Name;
 use quorate_net::flow::{Claiming, Direction, FLOOR_BYTES, Owed, Room};
-use quorate_proto::framing::{Messages, PREFIX_BYTES};
+use quorate_proto::framing::{Ending, Messages, PREFIX_BYTES};
 use quorate_types::{Code, Error};
 use tokio::time::Sleep;
 use tonic::Status;
@@ -24,6 +24,10 @@ use super::route::IncomingBody;
 
 /// A small message often arrives just after its headers, or in two frames. Only one that is this late gets an account.
 const LATE: Duration = Duration::from_secs(1);
+
+/// Time for the end of a request after its only message. Until then, a second message or a reset refuses the call. After
+/// it, the message counts as the whole request, so that a client that never ends its requests is still served.
+const END_WAIT_MAX: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RequestCount {
@@ -57,7 +61,8 @@ struct Arrival {
 
 impl Requests {
     pub(super) fn new(body: IncomingBody, bytes_max: usize, link: Link, count: RequestCount) -> Requests {
-        Requests { messages: Messages::new(body, bytes_max), link, count, arrival: None, room: None, may_claim: true }
+        let messages = Messages::new(body, Ending::Body, bytes_max);
+        Requests { messages, link, count, arrival: None, room: None, may_claim: true }
     }
 
     /// Returns `None` after the last message.
@@ -74,7 +79,26 @@ impl Requests {
 
     /// Receives the only message of a call. It is not decoded yet, so that all methods share this code.
     pub(super) async fn single(&mut self) -> Result<Bytes, Status> {
-        poll_fn(|cx| self.poll_encoded(cx)).await?.ok_or_else(|| error::refused(&Refusal::bad("message", "missing")))
+        let message = poll_fn(|cx| self.poll_encoded(cx)).await?;
+        let message = message.ok_or_else(|| error::refused(&Refusal::bad("message", "missing")))?;
+        let mut overdue = None;
+        poll_fn(|cx| self.poll_end(&mut overdue, cx)).await?;
+        Ok(message)
+    }
+
+    /// Waits for the end of a request after its only message, for at most [`END_WAIT_MAX`].
+    fn poll_end(&mut self, overdue: &mut Option<Pin<Box<Sleep>>>, cx: &mut Context<'_>) -> Poll<Result<(), Status>> {
+        match self.messages.poll_length(cx).map_err(receive_failure)? {
+            Poll::Ready(None) => Poll::Ready(Ok(())),
+            Poll::Ready(Some(_)) => {
+                let refusal = Refusal::bad("message", "this method takes only one; make a call for each");
+                Poll::Ready(Err(error::refused(&refusal)))
+            }
+            Poll::Pending => {
+                let overdue = overdue.get_or_insert_with(|| Box::pin(tokio::time::sleep(END_WAIT_MAX)));
+                overdue.as_mut().poll(cx).map(Ok)
+            }
+        }
     }
 
     pub(super) fn decode<M: Name + Default + 'static>(&self, message: Bytes) -> Result<M, Status> {

@@ -2,6 +2,8 @@
 //! waits for the reply to the previous one, so the client can send no faster than the ensemble commits. In a restore
 //! into a tenant, the last step is repeated for each part of the tenant's znodes.
 
+mod open_restore;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,6 +11,7 @@ use bytes::{Bytes, BytesMut};
 use quorate_proto::v1;
 use quorate_proto::v1::restore_request::Part;
 use quorate_runtime::handles::Handles;
+use quorate_runtime::inbox::Answer;
 use quorate_storage::{SnapshotFooter, SnapshotHeader, SnapshotParser, SnapshotPart};
 use quorate_tree::strip_timeline;
 use quorate_types::limits::RESTORE_CHUNK_BYTES_MAX;
@@ -17,6 +20,7 @@ use quorate_types::{
 };
 use tonic::Status;
 
+use self::open_restore::OpenRestore;
 use super::convert::{self, Refusal};
 use super::error::{self, Idempotency};
 use super::options::Call;
@@ -41,8 +45,8 @@ struct RestoreUpload {
     parser: SnapshotParser,
     /// Zxid of the backed-up state, from the header of the file.
     backup_zxid: Zxid,
-    /// Id of the restore, while it is in progress at the leader.
-    id: Option<Zxid>,
+    /// Set while the restore is in progress at the leader.
+    open: Option<OpenRestore>,
     /// Number of chunks that the leader has accepted.
     chunks: u32,
     /// Whether the beginning of the content was sent.
@@ -74,7 +78,7 @@ pub(super) async fn restore(
         label,
         parser: SnapshotParser::default(),
         backup_zxid: Zxid::ZERO,
-        id: None,
+        open: None,
         chunks: 0,
         has_sent_content: false,
         is_replacing: false,
@@ -83,8 +87,9 @@ pub(super) async fn restore(
         timeline_digest: 0,
     };
     let restored = upload.run(&mut requests).await;
-    if restored.is_err() {
-        upload.abort().await;
+    if let Some(open) = upload.open {
+        // Before the error is sent, so that the client can begin again at once.
+        open.abort().await;
     }
     restored
 }
@@ -102,7 +107,7 @@ impl RestoreUpload {
             is_first = false;
         }
         self.parser.finish().map_err(damaged)?;
-        let (Some(id), Some(footer)) = (self.id, self.footer.take()) else { return Err(refused("part", "missing")) };
+        let (Some(id), Some(footer)) = (self.id(), self.footer.take()) else { return Err(refused("part", "missing")) };
         let labels = [footer.counts[LABEL_COUNT], self.label];
         if labels[0] != labels[1] && !labels.contains(&0) && !self.force_cluster {
             let detail = "the backup is from an ensemble with another backup_label, such as another release of the Helm \
@@ -112,7 +117,9 @@ impl RestoreUpload {
         self.send_rest().await?;
         let digest = footer.digest.wrapping_sub(self.timeline_digest);
         let zxid = self.finish(id, digest).await?;
-        self.id = None;
+        if let Some(open) = self.open.take() {
+            open.on_finished();
+        }
         let header = Some(route::reply_header(&self.handles.published.header()));
         Ok(v1::RestoreResponse { header, zxid: zxid.0, backup_zxid: self.backup_zxid.0 })
     }
@@ -161,7 +168,8 @@ impl RestoreUpload {
         self.backup_zxid = header.position.zxid;
         let target = self.target.as_ref().map(RestoreTarget::encode);
         let backup = if target.is_some() { Zxid::ZERO } else { self.backup_zxid };
-        self.id = Some(self.send_step(Restore::Begin { backup }).await?);
+        let begun = OpenRestore::begin(&self.handles, self.request_for(Restore::Begin { backup })).await;
+        self.open = Some(begun.map_err(|(error, zxid)| self.failure(error, zxid, false))?);
         match target {
             // The first chunk of a restore into a tenant is the target, not content.
             Some(target) => self.send_chunk(target).await,
@@ -187,7 +195,7 @@ impl RestoreUpload {
     }
 
     async fn send_chunk(&mut self, bytes: Bytes) -> Result<(), Status> {
-        let id = self.id.ok_or_else(|| error::plain(&convert::unexpected_reply()))?;
+        let id = self.id().ok_or_else(|| error::plain(&convert::unexpected_reply()))?;
         self.send_step(Restore::Chunk { id, index: self.chunks, bytes }).await?;
         self.chunks += 1;
         Ok(())
@@ -215,22 +223,24 @@ impl RestoreUpload {
     async fn request(&mut self, step: Restore) -> Result<Reply, Status> {
         // The steps before the last one do not change the state.
         let changes_state = matches!(step, Restore::Finish { .. });
-        let mut request = Request::new(Update::Restore(step), Arc::clone(&self.caller));
-        (request.deadline_ms, request.origin) = (self.deadline_ms, self.origin.clone());
-        let answer = self.handles.inbox.call(request).await;
-        answer.response.map_err(|failed| {
-            let maybe_applied = failed.maybe_applied() && changes_state;
-            let failed = if self.is_replacing { incomplete(&failed) } else { failed.with_maybe_applied(maybe_applied) };
-            error::status(&failed, answer.zxid, self.handles.published.header(), Idempotency::Write)
-        })
+        let Answer { zxid, response } = self.handles.inbox.call(self.request_for(step)).await;
+        response.map_err(|error| self.failure(error, zxid, changes_state))
     }
 
-    /// Aborts the restore at the leader, which would otherwise wait for further chunks until a timeout.
-    async fn abort(&mut self) {
-        if let Some(id) = self.id.take() {
-            self.deadline_ms = self.handles.inbox.deadline_ms(RECEIVE_TIMEOUT);
-            let _ = self.send_step(Restore::Abort { id }).await;
-        }
+    fn request_for(&self, step: Restore) -> Request {
+        let request = Request::new(Update::Restore(step), Arc::clone(&self.caller));
+        Request { deadline_ms: self.deadline_ms, origin: self.origin.clone(), ..request }
+    }
+
+    /// The status for a step that has failed in the state at `zxid`.
+    fn failure(&self, error: Error, zxid: Zxid, changes_state: bool) -> Status {
+        let maybe_applied = error.maybe_applied() && changes_state;
+        let error = if self.is_replacing { incomplete(&error) } else { error.with_maybe_applied(maybe_applied) };
+        error::status(&error, zxid, self.handles.published.header(), Idempotency::Write)
+    }
+
+    fn id(&self) -> Option<Zxid> {
+        self.open.as_ref().map(|open| open.id)
     }
 }
 

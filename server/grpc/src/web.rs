@@ -8,16 +8,18 @@ use std::convert::Infallible;
 
 use http::header::{
     ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
-    ACCESS_CONTROL_EXPOSE_HEADERS, ACCESS_CONTROL_MAX_AGE, ACCESS_CONTROL_REQUEST_METHOD, ALLOW, CONTENT_TYPE,
-    HeaderMap, HeaderValue, ORIGIN, VARY,
+    ACCESS_CONTROL_EXPOSE_HEADERS, ACCESS_CONTROL_MAX_AGE, ACCESS_CONTROL_REQUEST_METHOD, ALLOW, CONNECTION,
+    CONTENT_TYPE, HeaderMap, HeaderValue, ORIGIN, VARY,
 };
-use http::{Method, Request, Response, StatusCode};
+use http::{Method, Request, Response, StatusCode, Version};
+use http_body::Body as _;
 use http_body_util::Full;
+use tonic::Status;
 use tonic::body::Body;
 use tonic_web::GrpcWebLayer;
 use tower::{Layer, ServiceExt};
 
-use super::drain_on_drop::DrainOnDrop;
+use super::drain_on_drop::{DRAINED_BYTES_MAX, DrainOnDrop};
 use super::route::{IncomingBody, Router};
 
 /// Content types of gRPC-Web: binary, or base64 for clients that can only receive text.
@@ -43,6 +45,18 @@ const NO_GRPC: &str = "this is the port of the gRPC API; the HTTP API has anothe
 
 /// Handles a request that is not plain gRPC.
 pub(super) async fn serve(router: &Router, request: Request<DrainOnDrop>) -> Response<Body> {
+    let is_too_long_to_drain = request.body().size_hint().lower() > DRAINED_BYTES_MAX as u64;
+    let is_http1 = request.version() < Version::HTTP_2;
+    let mut response = respond(router, request).await;
+    let is_refused = !response.status().is_success() || response.headers().contains_key(Status::GRPC_STATUS);
+    if is_http1 && is_refused && is_too_long_to_drain {
+        // The body may stay unread, which ends the connection. The client must not send another request on it.
+        response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+    }
+    response
+}
+
+async fn respond(router: &Router, request: Request<DrainOnDrop>) -> Response<Body> {
     let origin = match request.headers().get(ORIGIN) {
         None => None,
         Some(origin) if is_allowed(&router.config.web_origins, origin) => Some(origin.clone()),

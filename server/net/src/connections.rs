@@ -9,4 +9,5 @@ pub mod listener_set;
 pub mod poll_when_woken;
 pub mod probed;
 pub mod protocol_sniffer;
+pub mod request_body;
 pub mod time_shared;

@@ -9,12 +9,14 @@
 //! | [`threads`] | the threads over which connections are spread |
 //! | [`tls`] | certificates, which are reloaded when their files change, and handshakes |
 //! | [`address`] | `HOST:PORT` |
+//! | [`internal_errors`] | logs and counts the bugs that clients get to see |
 //! | [`log_rate_limiter`] | keeps clients from flooding the log |
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 pub mod address;
 pub mod connections;
 pub mod flow;
+pub mod internal_errors;
 pub mod log_rate_limiter;
 pub mod memory;
 pub mod subscribers;

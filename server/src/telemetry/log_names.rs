@@ -19,6 +19,7 @@ const NAMES: &[(&str, &str)] = &[
     ("quorate_server::connections", "quorate_net::connections"),
     ("quorate_server::connections::relocation", "quorate_peers::relocation"),
     ("quorate_server::grpc", "quorate_grpc"),
+    ("quorate_server::internal_errors", "quorate_net::internal_errors"),
     ("quorate_server::peers", "quorate_peers"),
     ("quorate_server::runtime::clock", "quorate_runtime::clock"),
     ("quorate_server::runtime::delivery_queue", "quorate_runtime::delivery_queue"),

@@ -1,10 +1,11 @@
 //! Replaces the replicated state by ZooKeeper's, in the steps of a restore.
 
 use bytes::Bytes;
+use quorate_net::internal_errors::unexpected_reply;
 use quorate_runtime::inbox::Inbox;
 use quorate_tree::{SnapshotEncoder, is_own_znode};
 use quorate_types::limits::RESTORE_CHUNK_BYTES_MAX;
-use quorate_types::{Code, Error, Reply, Restore, Update, Zxid};
+use quorate_types::{Reply, Restore, Update, Zxid};
 
 use super::call;
 use super::problem::Problem;
@@ -66,6 +67,6 @@ fn encode(mut state: State, zxid: Zxid, hash_seed: u64, now_ms: i64) -> Result<E
 async fn send(inbox: &Inbox, step: Restore) -> Result<Zxid, Problem> {
     match call(inbox, Update::Restore(step)).await.map_err(Problem::NotStored)? {
         Reply::RestoreStep { zxid } => Ok(zxid),
-        other => Err(Problem::NotStored(Error::new(Code::Internal, format!("unexpected reply: {other:?}")))),
+        _ => Err(Problem::NotStored(unexpected_reply())),
     }
 }

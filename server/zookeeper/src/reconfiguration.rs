@@ -13,6 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use prost::Message as _;
 use quorate_jute::{Response, Text};
+use quorate_net::internal_errors::unexpected_reply;
 use quorate_peers::server_lines::{self, ServerLine};
 use quorate_peers::{ZooKeeperId, member_address};
 use quorate_types::limits::ADDRESS_BYTES_MAX;
@@ -159,7 +160,7 @@ impl Reconfiguration {
                 (Stage::TextBarrier { version: *version, reads: reads + 1 }, barrier())
             }
             // The replica never returns another reply type.
-            _ => return Err(Error::new(Code::Internal, "unexpected reply type")),
+            _ => return Err(unexpected_reply()),
         };
         let reads_config = matches!(
             stage,

@@ -25,11 +25,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_net::connections::listener_set::CurrentAddress;
+use quorate_net::internal_errors::unexpected_reply;
 use quorate_net::tls::Acceptor;
 use quorate_peers::{ConfiguredMember, ZooKeeperId, member_address};
 use quorate_proto::peer::v1::MemberAddress;
 use quorate_types::{
-    Caller, Code, Consistency, Ensemble, Error, Inspection, LeaderOp, LocalOp, MemberStatus, Op, Path, ReadOp, Reply,
+    Caller, Consistency, Ensemble, Error, Inspection, LeaderOp, LocalOp, MemberStatus, Op, Path, ReadOp, Reply,
     Request, ServerId, Status, WatchSummary,
 };
 
@@ -232,8 +233,4 @@ async fn query(api: &ApiState, op: impl Into<Op>) -> quorate_types::Response {
     let (consistency, deadline_ms) = (Consistency::Local, api.handles.inbox.deadline_ms(TIMEOUT));
     let request = Request { consistency, deadline_ms, ..Request::new(op, Arc::new(Caller::server())) };
     api.handles.inbox.call(request).await.response
-}
-
-fn unexpected_reply() -> Error {
-    Error::new(Code::Internal, "internal error: unexpected reply type")
 }

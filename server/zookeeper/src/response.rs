@@ -3,6 +3,7 @@
 use quorate_jute::request::MultiHeader;
 use quorate_jute::writer::Put;
 use quorate_jute::{Acl, OpCode, OpResult, ReplyHeader, Response, Text};
+use quorate_net::internal_errors::unexpected_reply;
 use quorate_types::{Code, Reply, Zxid};
 
 use super::output::Output;
@@ -64,7 +65,7 @@ fn put_multi_read(responses: Vec<quorate_types::Response>, formats: &[ReplyForma
                 Some(Ok(read @ Reply::Data { .. })) => Ok((OpCode::GetData, read)),
                 Some(Ok(read @ Reply::ChildNames { .. })) => Ok((OpCode::GetChildren, read)),
                 Some(Err(failed)) => Err(failed.code().zookeeper()),
-                Some(Ok(_)) | None => Err(Code::Internal.zookeeper()),
+                Some(Ok(_)) | None => Err(unexpected_reply().code().zookeeper()),
             },
         };
         match result {
@@ -97,7 +98,7 @@ fn to_response<'a>(result: &'a quorate_types::Response, format: &'a ReplyFormat)
         (_, Reply::Count(count)) => Response::Count(i32::try_from(*count).unwrap_or(i32::MAX)),
         (ReplyFormat::Multi(formats), Reply::Multi(responses)) => Response::Multi(multi_results(responses, formats)),
         // The replica never returns another reply type.
-        _ => return Err(Code::Internal.zookeeper()),
+        _ => return Err(unexpected_reply().code().zookeeper()),
     })
 }
 
@@ -127,7 +128,7 @@ fn op_result<'a>(response: &'a quorate_types::Response, format: &ReplyFormat) ->
         Ok(Reply::Changed { stat }) => OpResult::Changed(*stat),
         Ok(Reply::Checked) => OpResult::Checked,
         // The replica never returns another reply type.
-        Ok(_) => OpResult::Error(Code::Internal.zookeeper()),
+        Ok(_) => OpResult::Error(unexpected_reply().code().zookeeper()),
     }
 }
 

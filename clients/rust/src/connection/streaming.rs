@@ -15,7 +15,7 @@ use futures_util::{FutureExt as _, Stream, StreamExt as _, TryFutureExt as _, st
 use http_body::Frame;
 use http_body_util::StreamBody;
 use prost::Message;
-use quorate_proto::framing::{self, Messages};
+use quorate_proto::framing::{self, Ending, Messages};
 use quorate_proto::handover::Handover;
 use tonic::body::Body;
 use tonic::codegen::http::{Request, Version, header};
@@ -86,10 +86,12 @@ fn send(
     let intake = channel.intake.clone();
     Box::pin(channel.oneshot(request).map(|response| {
         let response = response.map_err(|error| Status::from_error(error.into()))?;
-        if let Some(status) = Status::from_header_map(response.headers()).filter(|status| status.code() != Code::Ok) {
-            return Err(status);
-        }
-        let messages = Messages::new(response.into_body(), MESSAGE_BYTES_MAX);
+        let ending = match Status::from_header_map(response.headers()) {
+            Some(status) if status.code() != Code::Ok => return Err(status),
+            Some(_) => Ending::Body,
+            None => Ending::Trailers,
+        };
+        let messages = Messages::new(response.into_body(), ending, MESSAGE_BYTES_MAX);
         Ok(Responses { messages, handover, intake, waits_for_intake: true, admission: None })
     }))
 }

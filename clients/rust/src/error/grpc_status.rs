@@ -77,6 +77,7 @@ fn reason_of_foreign_status(status: &tonic::Status) -> Reason {
     use tonic::Code;
     match status.code() {
         Code::DeadlineExceeded => Reason::DeadlineExceeded,
+        Code::Cancelled if is_of_transport(status) => Reason::ConnectionLost,
         // tonic's status for an expired deadline. A call that this client cancels is dropped and gets no status.
         Code::Cancelled => Reason::DeadlineExceeded,
         Code::Unimplemented => Reason::Unimplemented,
@@ -88,6 +89,13 @@ fn reason_of_foreign_status(status: &tonic::Status) -> Reason {
         Code::Unavailable | Code::Unknown | Code::Internal | Code::Aborted => Reason::ConnectionLost,
         Code::Ok | Code::NotFound | Code::AlreadyExists | Code::FailedPrecondition | Code::DataLoss => Reason::Protocol,
     }
+}
+
+/// Whether a status stands for a reset stream or a broken connection.
+fn is_of_transport(status: &tonic::Status) -> bool {
+    let source = std::error::Error::source(status);
+    let mut causes = std::iter::successors(source, |cause| cause.source());
+    source.is_some() && !causes.any(|cause| cause.is::<tonic::TimeoutExpired>())
 }
 
 /// Returns the message of a status and of its causes: tonic's own message is only "transport error".

@@ -122,18 +122,16 @@ async fn open(
     timeout: Duration,
 ) -> Result<(Arc<Connection>, v1::SnapshotHead, Mutex<Responses>), Error> {
     let deadline = core.deadline(Some(timeout));
-    let connection = core.connection(deadline).await?;
     raise_min_zxid(&mut request.options, core.observed.min_zxid());
     let start = |channel: AuthorizedChannel| {
         let call =
             streaming::open(channel, "/quorate.v1.ClusterService/Snapshot", None, stream::iter([request.clone()]));
-        let start = async move {
+        async move {
             let mut stream = call.await?;
             Ok((stream.message::<v1::SnapshotResponse>().await?, Mutex::new(stream)))
-        };
-        core.await_reply(deadline, &connection, start)
+        }
     };
-    let (first, stream) = core.call_with_token(deadline, &connection, start).await?;
+    let (connection, (first, stream)) = core.start_download(deadline, start).await?;
     match first.and_then(|first| first.part) {
         Some(Part::Head(head)) => Ok((connection, head, stream)),
         _ => Err(Error::new(Reason::Protocol, "the server sent a snapshot without metadata")),

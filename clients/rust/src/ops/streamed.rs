@@ -46,18 +46,17 @@ impl<B: Batch> Streamed<B> {
     ) -> Result<Streamed<B>, Error> {
         let core = &client.core;
         let deadline = core.deadline(options.timeout);
-        let connection = core.connection(deadline).await?;
         let mut wire_options = client.wire_options(options);
         raise_min_zxid(&mut wire_options, core.observed.min_zxid());
         let start = |channel| {
             let call = streaming::open(channel, path, None, stream::iter([request(wire_options.clone())]));
-            core.await_reply(deadline, &connection, async move {
+            async move {
                 let mut stream = call.await?;
                 Ok((stream.message::<B>().await?, Mutex::new(stream)))
-            })
+            }
         };
-        let started = core.call_with_token(deadline, &connection, start).await;
-        let (first, stream) = started.map_err(|error| client.root.remove_from_error(error))?;
+        let started = core.start_download(deadline, start).await;
+        let (connection, (first, stream)) = started.map_err(|error| client.root.remove_from_error(error))?;
         let mut last = first.ok_or_else(|| Error::new(Reason::Protocol, "the server ended the stream at once"))?;
         core.call_connections().record_header(&connection, last.header());
         Ok(Streamed { items: last.take_items().into(), client, connection, stream, last, has_ended: false })

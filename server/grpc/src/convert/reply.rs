@@ -1,7 +1,8 @@
 //! Converts replies of the replica to response messages.
 
+use quorate_net::internal_errors::unexpected_reply;
 use quorate_proto::v1;
-use quorate_types::{Child, Code, Error, Op, Reply, Response, SessionSecret, Update, WriteOp};
+use quorate_types::{Child, Op, Reply, Response, SessionSecret, Update, WriteOp};
 
 use super::super::error::{self, Idempotency};
 use super::{watch, wire_acl, wire_stat};
@@ -74,11 +75,6 @@ pub(crate) fn channel_result(
         _ => None,
     };
     converted.unwrap_or_else(|| To::Error(error::message(&unexpected_reply(), idempotency)))
-}
-
-/// Returns the error for a reply of the wrong type, which is a bug in the replica.
-pub(crate) fn unexpected_reply() -> Error {
-    Error::new(Code::Internal, "internal error: unexpected reply type").with_maybe_applied(true)
 }
 
 /// Has one function for each response message. Each returns `None` for a reply of the wrong type. `header` is `None`

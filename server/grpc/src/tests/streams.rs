@@ -377,3 +377,22 @@ async fn reflection_lists_all_services() {
     let stream = tokio_stream::once(request).chain(tokio_stream::pending());
     assert!(old.server_reflection_info(stream).await.is_ok());
 }
+
+#[tokio::test]
+async fn reflection_knows_the_details_of_errors() {
+    use tonic_reflection::pb::v1::ServerReflectionRequest;
+    use tonic_reflection::pb::v1::server_reflection_client::ServerReflectionClient;
+    use tonic_reflection::pb::v1::server_reflection_request::MessageRequest::{FileByFilename, FileContainingSymbol};
+    use tonic_reflection::pb::v1::server_reflection_response::MessageResponse;
+    let (_driver, client) = MockDriver::connected().await;
+    let details = ["ErrorInfo", "RetryInfo", "BadRequest", "QuotaFailure", "PreconditionFailure"];
+    let symbols = details.map(|name| FileContainingSymbol(format!("google.rpc.{name}")));
+    // A tool also asks for the files that the one with the details imports.
+    for wanted in symbols.into_iter().chain([FileByFilename("google/protobuf/duration.proto".to_owned())]) {
+        let request = ServerReflectionRequest { host: String::new(), message_request: Some(wanted) };
+        let mut reflection = ServerReflectionClient::new(client.clone());
+        let mut responses = reflection.server_reflection_info(tokio_stream::once(request)).await.unwrap().into_inner();
+        let response = responses.message().await.unwrap().unwrap();
+        assert!(matches!(response.message_response, Some(MessageResponse::FileDescriptorResponse(_))), "{response:?}");
+    }
+}

@@ -40,7 +40,8 @@ async fn get_returns_data_stat_and_header() {
     let (response, ()) = tokio::join!(znodes.get(get("/a")), replica);
     let response = response.unwrap().into_inner();
     let header = response.header.unwrap();
-    assert_eq!((header.cluster_id, header.server_id, header.epoch, header.zxid), (CLUSTER.0, 1, 1, 0x1_0000_0007));
+    assert_eq!((header.cluster_id, header.server_id, header.epoch), (CLUSTER.0, 1, 1));
+    assert_eq!(header.zxid, 6, "the header names the state that was read, not the server's later one");
     assert_eq!(header.role(), v1::Role::Leading);
     assert_eq!(response.data.as_deref(), Some(&b"x"[..]));
     assert_eq!((response.stat.unwrap().mzxid, response.stat.unwrap().version), (5, -3));

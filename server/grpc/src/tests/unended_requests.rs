@@ -73,7 +73,7 @@ impl FrameClient {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn connection_survives_late_ends_of_requests() {
     // h2 remembers 50 reset streams, for a second, and closes a connection after 1,024 frames for other reset streams.
     const CALLS: u32 = 1_200;
@@ -92,9 +92,9 @@ async fn connection_survives_late_ends_of_requests() {
 async fn endless_requests_are_reset() {
     let (_driver, api) = MockDriver::new(Config::default());
     let mut client = FrameClient::connect(&api).await;
-    // The server waits 2 seconds for the end of a single request. It resets a stream of requests at once, so that the
-    // client sends no more of them.
-    for (stream, path, seconds) in [(1, WHO_AM_I, 2), (3, "/quorate.v1.SessionService/KeepAlive", 0)] {
+    // The server waits for the end of a single request: a second before its response, and 2 seconds after it. It resets
+    // a stream of requests at once, so that the client sends no more of them.
+    for (stream, path, seconds) in [(1, WHO_AM_I, 3), (3, "/quorate.v1.SessionService/KeepAlive", 0)] {
         let started = Instant::now();
         client.call(stream, path).await;
         loop {

@@ -21,6 +21,7 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::{Registry, Unit};
 use quorate_net::connections::listener::ConnectionCounts;
+use quorate_net::internal_errors;
 use quorate_net::tls::FileStatuses;
 use quorate_types::{Code, Op, Response, Status};
 use quorate_zab::{Message, PeerOutput, Plan};
@@ -318,6 +319,8 @@ impl Metrics {
         }
         self.state.set_queues(queues);
         self.state.set_time();
+        // The replica returns no `INTERNAL`. The APIs do, in place of a reply that they cannot use.
+        self.replies[Code::Internal as usize].inner().store(internal_errors::count(), Ordering::Relaxed);
         if let Some(usage) = process::usage() {
             self.state.set_usage(&usage);
             text.push_str(&usage.standard_metrics(TextFormat::OpenMetrics));
@@ -360,7 +363,8 @@ mod tests {
         let metrics = Metrics::new();
         metrics.count_request(&LocalOp::Read { op: ReadOp::Get { path: Path::root() }, watch: false }.into());
         metrics.count_reply(&Ok(Reply::Synced));
-        metrics.count_reply(&Err(Error::new(Code::Internal, "")));
+        metrics.count_reply(&Err(Error::new(Code::NoNode, "")));
+        internal_errors::unexpected_reply();
         let mut sizes = Summary::default();
         [100, 150, 50].into_iter().for_each(|bytes| sizes.add(bytes));
         metrics.observe_log_batch(&sizes, 50, Duration::from_millis(1));
@@ -371,6 +375,7 @@ mod tests {
             "quorate_requests_total{op=\"get\"} 1",
             "quorate_requests_total{op=\"status\"} 0",
             "quorate_replies_total{result=\"OK\"} 1",
+            "quorate_replies_total{result=\"NO_NODE\"} 1",
             "quorate_replies_total{result=\"INTERNAL\"} 1",
             "quorate_log_batch_records_count 1",
             "quorate_log_batch_bytes_sum 300.0",
