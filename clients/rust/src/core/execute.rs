@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, Either};
+use quorate_proto::v1;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::core::Core;
@@ -131,7 +132,7 @@ impl Client {
         let mut may_forget_zxid = is_plain_read;
         loop {
             let FailedAttempt { error, operation, call_number, request_id } =
-                match self.attempt(request, in_doubt).await {
+                match self.attempt(request, failures, in_doubt).await {
                     Ok(Response { zxid, reply }) if in_doubt => {
                         return after_doubt(Ok((zxid, reply))).map(|(zxid, reply)| Response { zxid, reply });
                     }
@@ -171,18 +172,23 @@ impl Client {
         }
     }
 
-    fn attempt(&self, mut request: Request, in_doubt: bool) -> impl Future<Output = Result<Response, FailedAttempt>> {
-        match self.channel_for(&mut request) {
+    fn attempt(
+        &self,
+        mut request: Request,
+        failures: u32,
+        in_doubt: bool,
+    ) -> impl Future<Output = Result<Response, FailedAttempt>> {
+        match self.channel_for(&mut request, failures) {
             Some(channel) => Either::Left(channel.call(request)),
             None => Either::Right(self.attempt_unary_boxed(request, in_doubt)),
         }
     }
 
     /// Returns `None` for a request that needs a call of its own.
-    fn channel_for(&self, request: &mut Request) -> Option<&Channel> {
+    fn channel_for(&self, request: &mut Request, failures: u32) -> Option<&Channel> {
         match &self.transport {
             CallTransport::Unary => None,
-            CallTransport::Channels(_) if self.core.is_gateway() && may_wait_for_room(&request.operation) => None,
+            CallTransport::Channels(_) if self.core.is_gateway() && !self.may_share_channel(request, failures) => None,
             CallTransport::Channels(channels) => {
                 let channels = channels.get_or_init(|| self.core.new_channels());
                 Some(if request.is_write {
@@ -197,6 +203,19 @@ impl Client {
             }
             CallTransport::Session(transport) => Some(&transport.channel),
         }
+    }
+
+    /// Whether a gateway may put this attempt on a Channel. Its requests come from callers that know nothing of each
+    /// other, and none may fail because of another. But an error can end a whole Channel, and a request that waits at the
+    /// server holds up those behind it. So a Channel gets only first attempts that can be repeated and need not wait. If
+    /// it ends, each request is repeated as a call of its own, where an error hits only the request that causes it.
+    fn may_share_channel(&self, request: &mut Request, failures: u32) -> bool {
+        let operation = &mut request.operation;
+        let is_ahead = |wanted: v1::ZxidBound| self.core.observed.min_zxid().is_none_or(|seen| seen.zxid < wanted.zxid);
+        let may_wait = may_wait_for_room(operation)
+            || operation::min_zxid(operation).is_some_and(is_ahead)
+            || matches!(operation, WireOperation::CountDescendants(_));
+        failures == 0 && request.is_repeatable && !may_wait
     }
 
     /// A boxed future does not enlarge the future of every call, and is not compiled again with each crate that calls.

@@ -91,6 +91,11 @@ pub(crate) fn names_zxids(operation: &mut WireOperation) -> bool {
     options.is_some_and(|options| options.min_zxid.is_some() || options.timeline_id.is_some())
 }
 
+/// The state that the server has to reach before it answers. `operation` is not changed.
+pub(crate) fn min_zxid(operation: &mut WireOperation) -> Option<v1::ZxidBound> {
+    options_mut(operation)?.as_ref()?.min_zxid
+}
+
 /// Undoes [`require_min_zxid`].
 pub(crate) fn remove_min_zxid(operation: &mut WireOperation) {
     if let Some(Some(options)) = options_mut(operation) {

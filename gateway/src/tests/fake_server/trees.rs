@@ -1,8 +1,12 @@
-//! The tree streams and large writes of the fake server. The gateway sends all other requests about znodes on the
-//! stream `SessionService.Channel`.
+//! The tree streams of the fake server, and its unary calls about znodes. These get the same replies as the operations on
+//! a Channel.
+
+use std::collections::HashMap;
+use std::time::Duration;
 
 use quorate_proto::v1;
 use tonic::{Code, Request, Response, Status};
+use tonic_types::{ErrorDetails, StatusExt as _};
 use v1::znode_service_server::ZnodeService;
 
 use super::{FakeServer, Operation, Reply, ResponseStream, ZXID, error_status, header};
@@ -16,9 +20,36 @@ fn part(nodes: Vec<v1::TreeNode>) -> Result<v1::StreamTreeResponse, Status> {
     Ok(v1::StreamTreeResponse { header: header(), zxid: ZXID, nodes })
 }
 
-/// The response to calls that the gateway sends on `SessionService.Channel` instead.
+/// The response to calls that the tests get only on `SessionService.Channel`.
 fn by_channel<T>() -> Result<Response<T>, Status> {
     Err(Status::unimplemented("the gateway uses SessionService.Channel"))
+}
+
+fn wrong_reply<T>() -> Result<Response<T>, Status> {
+    Err(Status::unimplemented("the test has defined a reply of another type"))
+}
+
+fn call_header() -> Option<v1::ReplyHeader> {
+    header().map(|header| v1::ReplyHeader { zxid: ZXID, ..header })
+}
+
+impl FakeServer {
+    /// Returns the reply that the test has defined, with an error as the status of the call.
+    fn answer_call(&self, operation: Operation) -> Result<Reply, Status> {
+        let error = match self.reply_to(operation) {
+            Reply::Error(error) => error,
+            reply => return Ok(reply),
+        };
+        let reason = error.reason().as_str_name().trim_start_matches("ERROR_REASON_");
+        let mut metadata = HashMap::new();
+        metadata.extend(error.path.map(|path| ("path".to_owned(), path)));
+        metadata.extend(error.maybe_applied.map(|is_so| ("maybe_applied".to_owned(), is_so.to_string())));
+        let mut details = ErrorDetails::with_error_info(reason, "quorate", metadata);
+        if let Some(ms) = error.retry_after_ms {
+            details.set_retry_info(Some(Duration::from_millis(ms.into())));
+        }
+        Err(Status::with_error_details(Code::Unknown, error.message, details))
+    }
 }
 
 #[tonic::async_trait]
@@ -82,12 +113,16 @@ impl ZnodeService for FakeServer {
         }))
     }
 
-    async fn create(&self, _: Request<v1::CreateRequest>) -> Result<Response<v1::CreateResponse>, Status> {
-        by_channel()
+    async fn create(&self, request: Request<v1::CreateRequest>) -> Result<Response<v1::CreateResponse>, Status> {
+        let Reply::Create(reply) = self.answer_call(Operation::Create(request.into_inner()))? else {
+            return wrong_reply();
+        };
+        Ok(Response::new(v1::CreateResponse { header: call_header(), ..reply }))
     }
 
-    async fn get(&self, _: Request<v1::GetRequest>) -> Result<Response<v1::GetResponse>, Status> {
-        by_channel()
+    async fn get(&self, request: Request<v1::GetRequest>) -> Result<Response<v1::GetResponse>, Status> {
+        let Reply::Get(reply) = self.answer_call(Operation::Get(request.into_inner()))? else { return wrong_reply() };
+        Ok(Response::new(v1::GetResponse { header: call_header(), ..reply }))
     }
 
     async fn exists(&self, _: Request<v1::ExistsRequest>) -> Result<Response<v1::ExistsResponse>, Status> {
@@ -95,14 +130,17 @@ impl ZnodeService for FakeServer {
     }
 
     async fn set_data(&self, request: Request<v1::SetDataRequest>) -> Result<Response<v1::SetDataResponse>, Status> {
-        let Reply::SetData(reply) = self.reply_to(Operation::SetData(request.into_inner())) else {
-            return by_channel();
+        let Reply::SetData(reply) = self.answer_call(Operation::SetData(request.into_inner()))? else {
+            return wrong_reply();
         };
-        Ok(Response::new(v1::SetDataResponse { header: header(), ..reply }))
+        Ok(Response::new(v1::SetDataResponse { header: call_header(), ..reply }))
     }
 
-    async fn delete(&self, _: Request<v1::DeleteRequest>) -> Result<Response<v1::DeleteResponse>, Status> {
-        by_channel()
+    async fn delete(&self, request: Request<v1::DeleteRequest>) -> Result<Response<v1::DeleteResponse>, Status> {
+        let Reply::Delete(reply) = self.answer_call(Operation::Delete(request.into_inner()))? else {
+            return wrong_reply();
+        };
+        Ok(Response::new(v1::DeleteResponse { header: call_header(), ..reply }))
     }
 
     async fn list_children(
@@ -116,12 +154,18 @@ impl ZnodeService for FakeServer {
         by_channel()
     }
 
-    async fn set_acl(&self, _: Request<v1::SetAclRequest>) -> Result<Response<v1::SetAclResponse>, Status> {
-        by_channel()
+    async fn set_acl(&self, request: Request<v1::SetAclRequest>) -> Result<Response<v1::SetAclResponse>, Status> {
+        let Reply::SetAcl(reply) = self.answer_call(Operation::SetAcl(request.into_inner()))? else {
+            return wrong_reply();
+        };
+        Ok(Response::new(v1::SetAclResponse { header: call_header(), ..reply }))
     }
 
-    async fn multi(&self, _: Request<v1::MultiRequest>) -> Result<Response<v1::MultiResponse>, Status> {
-        by_channel()
+    async fn multi(&self, request: Request<v1::MultiRequest>) -> Result<Response<v1::MultiResponse>, Status> {
+        let Reply::Multi(reply) = self.answer_call(Operation::Multi(request.into_inner()))? else {
+            return wrong_reply();
+        };
+        Ok(Response::new(v1::MultiResponse { header: call_header(), ..reply }))
     }
 
     async fn multi_read(&self, _: Request<v1::MultiReadRequest>) -> Result<Response<v1::MultiReadResponse>, Status> {

@@ -67,8 +67,10 @@ impl Shared {
         fail_fast: bool,
         stall_timeout: StallTimeout,
     ) -> Shared {
+        let mut state = State::new(outstanding_max);
+        state.is_of_gateway = connections.is_of_gateway() && attachment.is_none();
         Shared {
-            state: Mutex::new(State::new(outstanding_max)),
+            state: Mutex::new(state),
             connections,
             observed,
             credentials,
