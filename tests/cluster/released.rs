@@ -21,8 +21,8 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 /// The commits of the releases. The second has added tenants, the third takeovers, the fourth protected subtrees, the
-/// lock calls and labels of backups, and the fifth the mark on the directory of a lock.
-const RELEASES: [&str; 5] = [FIRST_RELEASE, "15481274", "eccdc6f0", "1bb3f034", "8d3bf350"];
+/// lock calls and labels of backups, the fifth the mark on the directory of a lock, and the sixth founding ids and copies.
+const RELEASES: [&str; 6] = [FIRST_RELEASE, "15481274", "eccdc6f0", "1bb3f034", "8d3bf350", "eadb1449"];
 
 const FIRST_RELEASE: &str = "9f11184";
 
@@ -363,6 +363,21 @@ async fn check_protected(release: &str) {
         ] {
             let response = rest.send(method, &lock, headers, "").await.unwrap();
             assert_eq!(response.status, status, "{response:?}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn released_copies_of_a_queue_number_new_jobs_above_the_copied_ones() {
+    for release in &RELEASES[5..] {
+        let (home, recorded) = (unpack(release, "copies"), read_recorded(release, "copies"));
+        assert_eq!(recorded.state["digest"], replay_digest(&home.path().join("data")), "{release}");
+        let server = serve(&home);
+        assert_same_state(&server.rest(), &recorded, release).await;
+        for copy in ["/before", "/after"] {
+            let target = format!("/v1/znodes{copy}/job-?mode=sequential");
+            let created = server.rest().send(Method::POST, &target, &[], "").await.unwrap();
+            assert_eq!(created.json()["path"], format!("{copy}/job-0000000005"), "{release}");
         }
     }
 }

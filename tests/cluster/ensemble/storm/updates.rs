@@ -34,7 +34,10 @@ const FOURTH_RELEASE: &str = "1bb3f034";
 
 const FIFTH_RELEASE: &str = "8d3bf350";
 
-const RELEASES: [&str; 5] = [FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE, FOURTH_RELEASE, FIFTH_RELEASE];
+const SIXTH_RELEASE: &str = "eadb1449";
+
+const RELEASES: [&str; 6] =
+    [FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE, FOURTH_RELEASE, FIFTH_RELEASE, SIXTH_RELEASE];
 
 async fn released_program(release: &'static str) -> PathBuf {
     tokio::task::spawn_blocking(move || released_binary(release)).await.unwrap()
@@ -82,8 +85,16 @@ async fn strict_rolling_update_from_the_fifth_release_works_with_leaders_of_both
 
 #[tokio::test]
 #[ignore = "needs the released programs: tests/run --long updates"]
-async fn strict_all_servers_go_back_to_the_fifth_release_and_are_updated_again() {
-    let storm = updating_storm("rolling return to 8d3bf350", FIFTH_RELEASE).await;
+async fn strict_rolling_update_from_the_sixth_release_works_with_leaders_of_both_versions() {
+    let storm = updating_storm("rolling update from eadb1449", SIXTH_RELEASE).await;
+    let update = async |ensemble, _| run_blocking(ensemble, update_all_with_timeline).await;
+    check(&storm.run("all servers updated", update).await);
+}
+
+#[tokio::test]
+#[ignore = "needs the released programs: tests/run --long updates"]
+async fn strict_all_servers_go_back_to_the_sixth_release_and_are_updated_again() {
+    let storm = updating_storm("rolling return to eadb1449", SIXTH_RELEASE).await;
     let update = async |ensemble, _| run_blocking(ensemble, update_all_twice).await;
     check(&storm.run("all servers updated twice", update).await);
 }
