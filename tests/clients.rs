@@ -5,11 +5,13 @@
 //! The programs are `clients/NAME/contender`, which `docs/developing/client-libraries.md` describes. The Rust client runs in the process
 //! of the test.
 
+mod cut_downloads;
 mod misfortunes;
 mod program;
 mod reports;
 mod rust_proxies;
 mod shared_lock;
+mod vectors;
 
 use std::time::Duration;
 

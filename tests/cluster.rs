@@ -7,6 +7,7 @@ mod certificates;
 mod changed_addresses;
 mod cli;
 mod curl;
+mod cut_uploads;
 mod dev_cluster;
 mod disks;
 pub(crate) mod ensemble;

@@ -1,37 +1,28 @@
-//! The conformance vectors, run on a real server through unary gRPC calls, the `Channel` RPC and HTTP.
+//! Runs the conformance vectors on a real server: through unary gRPC calls, the `Channel` RPC, HTTP, or the program of a
+//! client library.
 
 mod api;
 mod channel;
+mod client_program;
 mod matching;
 mod messages;
 mod rest;
-pub(crate) mod run;
+mod run;
 mod unary;
 mod vector;
 mod watches;
 
+use crate::harness::Server;
 use quorate_simulation::report;
-use quorate_tests::harness::Server;
 
+pub use client_program::ClientProgram;
 use run::run;
 
-#[tokio::test]
-async fn all_vectors_pass_over_unary_calls() {
-    check("unary").await;
-}
-
-#[tokio::test]
-async fn all_vectors_pass_over_a_channel() {
-    check("channel").await;
-}
-
-#[tokio::test]
-async fn all_vectors_pass_over_http() {
-    check("rest").await;
-}
-
-/// Runs all cases for an API. Panics with a list of those that fail.
-async fn check(api: &'static str) {
+/// Runs all cases for the API `unary`, `channel` or `rest`.
+///
+/// # Panics
+/// With a list of the cases that fail.
+pub async fn check(api: &'static str) {
     let server = Server::start();
     let mut failures = Vec::new();
     let (mut case_count, mut step_count, mut skipped_count) = (0, 0, 0);

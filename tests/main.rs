@@ -6,5 +6,4 @@
 mod clients;
 mod cluster;
 mod compat;
-mod conformance;
 mod tidy;

@@ -25,19 +25,20 @@ declare -A remedies=(
 
 # The tests of real processes that need each tool, as a pattern for their names.
 languages='clients_of_all_languages|::libraries::|::misfortunes::'
+programs='^clients::(vectors|cut_downloads)::'
 # shellcheck disable=SC2034
 declare -A tests_that_need=(
     [shell]='^(clients|cluster|compat)::'
     [jq]='^cluster::curl::'
-    [python-library]="$languages|run::clients::|::tutorial_"
-    [typescript-library]="$languages|run::clients::typescript"
-    [java-library]="$languages|run::clients::java"
-    [go-library]="$languages|run::clients::go"
+    [python-library]="$languages|$programs(python|asyncio)|::tutorial_"
+    [typescript-library]="$languages|${programs}typescript"
+    [java-library]="$languages|${programs}java"
+    [go-library]="$languages|${programs}go"
     [kazoo]='^compat::|::shared_lock::'
     [zookeeper]='^compat::|::shared_lock::'
     [zookeeper-clients]='^compat::clients::(c|go|rust)_'
     [kerberos]='^compat::kerberos'
-    [proxies]='work_through|::holders::.*prox|rust_proxies|run::clients::'
+    [proxies]='work_through|::holders::.*prox|rust_proxies|^clients::vectors::'
     [namespaces]='^compat::kerberos|^cluster::manual::|::(full_disk|small_volumes|libraries|namespaces)::|_a_pod_'
 )
 tests_that_need[namespaces]+='|::(slow_links|partial_partitions|vanished_hosts)::|trouble::full_disk|_on_hosts_|process_1'

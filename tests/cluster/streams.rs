@@ -15,3 +15,4 @@ mod slow_requests;
 mod small_frames;
 mod unknown_outcomes;
 mod vanished_hosts;
+mod whole_messages;

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use crate::harness::{Server, wait};
 use quorate_proto::v1;
 use quorate_proto::v1::channel_operation::Operation;
-use quorate_tests::harness::{Server, wait};
 use serde_json::{Map, Value};
 
 use super::channel::ChannelApi;

@@ -3,12 +3,12 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
+use crate::harness::{Server, wait};
 use quorate_proto::v1;
 use quorate_proto::v1::channel_item::Item;
 use quorate_proto::v1::channel_operation::Operation;
 use quorate_proto::v1::channel_reply::Result as Reply;
 use quorate_proto::v1::session_service_client::SessionServiceClient;
-use quorate_tests::harness::{Server, wait};
 use serde_json::Value;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;

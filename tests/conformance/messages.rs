@@ -385,7 +385,7 @@ pub(super) fn data(arguments: &Arguments) -> Option<Bytes> {
         Value::Null => None,
         Value::String(text) => Some(text.clone().into()),
         value if value["base64"].is_string() => {
-            Some(STANDARD.decode(value["base64"].as_str().unwrap()).expect("valid base64").into())
+            Some(STANDARD.decode(value["base64"].as_str().expect("base64 is text")).expect("valid base64").into())
         }
         value => {
             let times = value["times"].as_u64().expect("data is text, base64 or repeated text");

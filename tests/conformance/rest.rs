@@ -2,10 +2,10 @@
 
 use std::collections::HashMap;
 
+use crate::harness::{HttpResponse, RestClient, Server, SseReader, escape};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use http::{Method, StatusCode};
-use quorate_tests::harness::{HttpResponse, RestClient, Server, SseReader, escape};
 use quorate_types::Code;
 use serde_json::{Map, Value, json};
 

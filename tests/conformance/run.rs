@@ -1,12 +1,10 @@
 //! Runs one case with its variables, sessions and watches.
 
-pub(crate) mod clients;
-
 use std::collections::BTreeMap;
 use std::panic::AssertUnwindSafe;
 
+use crate::harness::{Server, wait};
 use futures_util::FutureExt;
-use quorate_tests::harness::{Server, wait};
 use serde_json::{Map, Value, json};
 
 use super::api::{Api, Failure, StepRequest};
@@ -15,7 +13,7 @@ use super::messages::{self, SessionHandle};
 use super::vector::{Case, Step};
 
 /// Performs the operations of steps.
-trait Target {
+pub(super) trait Target {
     /// Performs an operation. The variables in `arguments` have been replaced. For `events`, `count` is the number of
     /// events to return.
     async fn perform(&mut self, op: &str, arguments: &Map<String, Value>) -> Result<Value, Failure>;
@@ -45,7 +43,7 @@ pub(super) async fn run(case: &Case, api: &str, server: &Server, number: usize) 
 }
 
 /// Returns the result of a running case, or an error if the case panics or does not end in time.
-async fn supervise(running: impl Future<Output = Result<usize, String>>) -> Result<usize, String> {
+pub(super) async fn supervise(running: impl Future<Output = Result<usize, String>>) -> Result<usize, String> {
     // A panic, for example because of a malformed reply, fails only this case.
     AssertUnwindSafe(wait::on("the end of the case", running)).catch_unwind().await.unwrap_or_else(|panic| {
         let text = panic.downcast_ref::<String>().cloned();
@@ -54,7 +52,12 @@ async fn supervise(running: impl Future<Output = Result<usize, String>>) -> Resu
 }
 
 /// Runs the steps that are for `api`.
-async fn run_steps(case: &Case, api: &str, target: &mut impl Target, number: usize) -> Result<usize, String> {
+pub(super) async fn run_steps(
+    case: &Case,
+    api: &str,
+    target: &mut impl Target,
+    number: usize,
+) -> Result<usize, String> {
     let root = format!("/{api}-{number}");
     let arguments = Map::from_iter([("path".to_owned(), json!(root))]);
     let created = target.perform("create", &arguments).await;

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::harness::Server;
 use quorate_proto::v1;
 use quorate_proto::v1::channel_operation::Operation;
 use quorate_proto::v1::channel_reply::Result as Reply;
@@ -9,7 +10,6 @@ use quorate_proto::v1::cluster_service_client::ClusterServiceClient;
 use quorate_proto::v1::session_service_client::SessionServiceClient;
 use quorate_proto::v1::watch_service_client::WatchServiceClient;
 use quorate_proto::v1::znode_service_client::ZnodeServiceClient;
-use quorate_tests::harness::Server;
 use quorate_types::Code;
 use serde_json::{Value, json};
 use tokio::sync::mpsc;

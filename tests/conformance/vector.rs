@@ -57,16 +57,17 @@ fn all_apis() -> Vec<String> {
 /// Loads all cases, named `file/case` and ordered by file.
 pub(super) fn load() -> Vec<Case> {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("conformance");
-    let mut files: Vec<_> = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()).collect();
+    let mut files: Vec<_> =
+        fs::read_dir(dir).expect("the vectors exist").map(|entry| entry.expect("a file").path()).collect();
     // `names.json` has names of znodes, for the clients' own tests.
     files.retain(|path| path.extension().is_some_and(|extension| extension == "json") && !path.ends_with("names.json"));
     files.sort();
     let mut cases = Vec::new();
     for path in files {
-        let text = fs::read_to_string(&path).unwrap();
+        let text = fs::read_to_string(&path).expect("a file of vectors is text");
         let file: VectorFile =
             serde_json::from_str(&text).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
-        let file_name = path.file_stem().unwrap().to_string_lossy().into_owned();
+        let file_name = path.file_stem().expect("a file has a name").to_string_lossy().into_owned();
         cases.extend(file.cases.into_iter().map(|case| Case { name: format!("{file_name}/{}", case.name), ..case }));
     }
     assert!(!cases.is_empty(), "there are no vectors");

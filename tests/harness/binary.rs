@@ -6,6 +6,14 @@ use std::sync::OnceLock;
 
 use super::remove_settings;
 
+/// Set by [`use_built_binary`].
+static BUILT: OnceLock<PathBuf> = OnceLock::new();
+
+/// For the tests of the package `quorate`, for which Cargo has built the program already. Call it before a server starts.
+pub fn use_built_binary(path: &str) {
+    BUILT.get_or_init(|| path.into());
+}
+
 /// The program under test: the file that `QUORATE_BIN` names, or `quorate`, built at the first call with the profile of
 /// the tests.
 ///
@@ -19,7 +27,7 @@ pub fn server_binary() -> &'static Path {
             assert!(path.is_file(), "QUORATE_BIN: {} is not a file", path.display());
             path
         }
-        None => build_server(),
+        None => BUILT.get().cloned().unwrap_or_else(build_server),
     })
 }
 

@@ -9,6 +9,8 @@ use quorate_proto::v1::znode_service_client::ZnodeServiceClient;
 use tokio::sync::oneshot;
 use tonic::transport::{Channel, Endpoint};
 
+use super::outage;
+
 /// Delay after a failed write or connection attempt. Short, because it adds to the measured gaps.
 const RETRY_DELAY: Duration = Duration::from_millis(1);
 
@@ -50,7 +52,7 @@ impl ContinuousWriter {
     /// Stops the writer. Returns the times at which writes were acknowledged.
     ///
     /// # Panics
-    /// If the writer has panicked.
+    /// If a write has failed with an error that no outage explains.
     pub async fn stop(self) -> Vec<Instant> {
         self.stop.store(true, Ordering::SeqCst);
         self.writing.await.expect("the writer does not fail")
@@ -89,7 +91,10 @@ async fn write(address: String, path: String, pause: Duration, stop: Arc<AtomicB
                     tokio::time::sleep(pause).await;
                 }
             }
-            Ok(Err(_)) => tokio::time::sleep(RETRY_DELAY).await,
+            Ok(Err(status)) => {
+                outage::expect(&status.into(), &[]);
+                tokio::time::sleep(RETRY_DELAY).await;
+            }
             Err(_) => connection = None,
         }
     }

@@ -321,6 +321,18 @@ impl Ensemble {
         }
     }
 
+    /// The gRPC addresses of all servers, also of the spares.
+    #[must_use]
+    pub fn grpc_addresses(&self) -> Vec<String> {
+        self.grpc_addresses.values().map(SocketAddr::to_string).collect()
+    }
+
+    /// The addresses of an API at the present servers: see [`Server::address`].
+    #[must_use]
+    pub fn addresses(&self, api: &str) -> Vec<String> {
+        self.servers.values().map(|server| server.address(api).to_owned()).collect()
+    }
+
     // ---- Internals -------------------------------------------------------------------------------------------------
 
     fn get_mut(&mut self, id: u8) -> &mut Server {

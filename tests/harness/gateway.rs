@@ -6,8 +6,8 @@ use super::process::{send_signal, wait_for_exit};
 use super::server::WorkingDir;
 use super::{RestClient, free_address, quorate_command};
 
-/// A gateway process. Killed when dropped. The test then fails if the gateway has written a secret to its log. If the
-/// test has failed already, the end of the log is printed.
+/// A gateway process. Killed when dropped. The test then fails if the gateway has panicked, has logged an internal
+/// error, or has written a secret to its log. If the test has failed already, the end of the log is printed.
 pub struct Gateway {
     child: Child,
     home: WorkingDir,

@@ -26,7 +26,8 @@ pub struct ProcessStats {
 /// # Panics
 /// If there is no such process.
 pub fn send_signal(pid: u32, name: &str) {
-    let sent = Command::new("kill").args([&format!("-{name}"), &pid.to_string()]).status().expect("`kill` runs");
+    // The shell's own `kill`, because small systems lack the program.
+    let sent = Command::new("sh").args(["-c", &format!("kill -{name} {pid}")]).status().expect("the shell runs");
     assert!(sent.success(), "SIG{name} was not sent to process {pid}");
 }
 

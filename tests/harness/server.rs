@@ -33,8 +33,8 @@ pub struct ServerOptions {
     pub is_impatient: bool,
 }
 
-/// A server process. Killed when dropped. The test then fails if the server has written a secret to its log or another
-/// output. If the test has failed already, the end of the log is printed.
+/// A server process. Killed when dropped. The test then fails if the server has panicked, has logged an internal
+/// error, or has written a secret to its log or another output. If the test has failed already, the end of the log is printed.
 pub struct Server {
     options: ServerOptions,
     child: Child,

@@ -7,12 +7,13 @@ use std::time::{Duration, Instant};
 
 use quorate_client::Client;
 use quorate_simulation::report;
+use quorate_tests::conformance::ClientProgram;
 use quorate_tests::harness::{Ensemble, EnsembleOptions, Gateway, Link, Wan, enter_own_network, strict};
+use serde_json::json;
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 
 use super::{RESUMPTION_MAX, client, options_on};
-use crate::conformance::run::clients::ClientProgram;
 
 const NAMES: [&str; 8] = ["rust", "rust session", "gateway", "go", "python", "python --asyncio", "typescript", "java"];
 
@@ -50,7 +51,7 @@ impl Writer {
                 let response = gateway.rest().put(&format!("/v1/znodes{PATH}"), data.to_owned()).await.unwrap();
                 assert!(response.status.is_success(), "{response:?}");
             }
-            Writer::Program(program) => program.set(PATH, data).await.unwrap(),
+            Writer::Program(program) => drop(program.call("set", json!({"path": PATH, "data": data})).await.unwrap()),
         }
         began.elapsed()
     }

@@ -8,11 +8,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::{TryStreamExt as _, stream};
 use quorate_client::{Client, CreateMode, Reason, TreeNode};
-use quorate_tests::harness::{Ensemble, WAIT_MAX, wait};
+use quorate_tests::harness::{Ensemble, WAIT_MAX, outage, wait};
 use quorate_tree::CONFIG;
 use quorate_types::Path;
 
 use super::client;
+use super::restore::DURING_RESTORE;
 use crate::cluster::WRITE_PAUSE;
 use crate::cluster::disks::snapshots::decode_snapshot;
 
@@ -45,8 +46,9 @@ async fn write_until_stopped(client: Client, top: &'static str, stop: Arc<Atomic
         }
         let path = format!("{top}/{number}");
         // A concurrent restore may delete the parent.
-        if let Ok(reply) = client.create(&path, format!("{number}")).parents().await {
-            created.insert(path, reply.stat.czxid);
+        match client.create(&path, format!("{number}")).parents().await {
+            Ok(reply) => drop(created.insert(path, reply.stat.czxid)),
+            Err(error) => outage::expect(&error, &DURING_RESTORE),
         }
         tokio::time::sleep(WRITE_PAUSE).await;
     }

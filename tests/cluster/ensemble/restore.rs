@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
 use quorate_client::{Client, CreateMode, Reason, SessionState, WatchEvent};
-use quorate_tests::harness::{Ensemble, EnsembleOptions, Server, WAIT_MAX, wait};
+use quorate_tests::harness::{Ensemble, EnsembleOptions, Server, WAIT_MAX, outage, wait};
 use tokio::sync::oneshot;
 
 use super::{client, read};
@@ -20,14 +20,18 @@ pub(super) async fn take_backup(client: &Client) -> Vec<Bytes> {
     snapshot.map(Result::unwrap).collect().await
 }
 
+/// A restore replaces the stored results of writes, too, so the repetition of a write may be refused.
+pub(super) const DURING_RESTORE: [Reason; 3] = [Reason::NodeExists, Reason::RequestIdForgotten, Reason::ZxidUnknown];
+
 /// Writes until `stop` is set, and counts the successful writes in `write_count`.
 async fn write_until_stopped(client: Client, stop: Arc<AtomicBool>, write_count: Arc<AtomicU64>) {
     let mut number = 0;
     while !stop.load(Ordering::Relaxed) {
         number += 1;
         let create = client.create(format!("/load/{number}"), "").parents();
-        if create.await.is_ok() {
-            write_count.fetch_add(1, Ordering::Relaxed);
+        match create.await {
+            Ok(_) => drop(write_count.fetch_add(1, Ordering::Relaxed)),
+            Err(error) => outage::expect(&error, &DURING_RESTORE),
         }
         tokio::time::sleep(WRITE_PAUSE).await;
     }

@@ -7,6 +7,7 @@
 //! | `membership` | membership changes and leadership transfers |
 //! | `workloads` | what the clients do: they use registers, counters, lists, a queue and a lock |
 //! | `recording_client` | a client that records its requests |
+//! | `other_apis` | clients over HTTP and ZooKeeper's protocol, and event streams |
 //! | `journal` | the recorded requests |
 //! | `rolling` | rolling restarts and replacements |
 //! | `updates` | rolling updates from released versions |
@@ -22,6 +23,7 @@ mod black_box;
 mod journal;
 mod membership;
 mod nemesis;
+mod other_apis;
 mod recording_client;
 mod replay;
 mod rolling;
@@ -46,6 +48,7 @@ use tokio::sync::watch;
 
 use self::journal::{Answer, Entry, Journal};
 use self::nemesis::{Counts, Nemesis};
+use self::other_apis::OtherApis;
 use self::recording_client::RecordingClient;
 use self::watchers::WatchedChanges;
 use self::workloads::{GUARDED, LOCK, MEMBERS, QUEUE, SEQUENCE, Shared, Workload};
@@ -59,6 +62,9 @@ const DEFAULT_SECONDS: u64 = 30;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
 const WATCHERS: u8 = 3;
+
+/// The znode that the last write creates.
+const FINISHED: &str = "/finished";
 
 /// Frequent snapshots and a short log, so that some servers have to copy a snapshot from other servers. The watch
 /// history is longer than by default, so that watches can resume after long faults.
@@ -86,6 +92,7 @@ struct RunHistory {
     base: Model,
     entries: Vec<Entry>,
     watched: Vec<WatchedChanges>,
+    other_apis: Option<OtherApis>,
     /// A time after the last request, by the journal's logical clock.
     end: u64,
     shared: Shared,
@@ -182,11 +189,17 @@ impl Storm {
             .collect();
         let journal = Journal::default();
         let shared = Shared::new(Instant::now());
-        let workloads: Vec<_> = Workload::ALL
-            .iter()
-            .enumerate()
-            .map(|(number, workload)| {
-                let client = RecordingClient::new(client_from(number), number, journal.clone());
+        // Released programs have faults of their own in these APIs.
+        let other_apis = (!is_released).then(|| OtherApis::start(&ensemble, after));
+        let recording = |number| RecordingClient::new(client_from(number), number, journal.clone());
+        let mut clients: Vec<_> = Workload::ALL.into_iter().zip((0..).map(recording)).collect();
+        for plain in other_apis.iter().flat_map(|apis| apis.clients(&ensemble)) {
+            clients.push((Workload::Register, recording(clients.len()).through(plain)));
+        }
+        let client_count = clients.len();
+        let workloads: Vec<_> = clients
+            .into_iter()
+            .map(|(workload, client)| {
                 tokio::spawn(workload.run(client, Random::from_seed(random.next()), shared.clone()))
             })
             .collect();
@@ -202,7 +215,7 @@ impl Storm {
         let remaining: Vec<u8> = ensemble.ids().collect();
         ensemble.wait_until_serving(&remaining).await;
         let recovered = faults_ended.elapsed();
-        let last_client = RecordingClient::new(client(&ensemble, &remaining), Workload::ALL.len(), journal.clone());
+        let last_client = RecordingClient::new(client(&ensemble, &remaining), client_count, journal.clone());
         let end_zxid = finish(last_client).await;
         ensemble.wait_until_converged().await;
         let end = journal.now();
@@ -220,7 +233,7 @@ impl Storm {
             stats.slowest_write.as_millis(),
             recovered.as_millis()
         ));
-        let txns = RunHistory { ensemble, base, entries, watched, end, shared }.check(name).await;
+        let txns = RunHistory { ensemble, base, entries, watched, other_apis, end, shared }.check(name).await;
         ClientStats { txns, ..stats }
     }
 }
@@ -248,10 +261,13 @@ impl ClientStats {
 impl RunHistory {
     /// Runs all checkers. Returns the number of txns.
     async fn check(self, name: &str) -> u64 {
-        let RunHistory { ensemble, base, entries, watched, end, shared } = self;
+        let RunHistory { ensemble, base, entries, watched, other_apis, end, shared } = self;
         let moved: u32 = watched.iter().map(|watcher| watcher.moved).sum();
         let began = Instant::now();
         let txns = watchers::merge(watched);
+        if let Some(other_apis) = other_apis {
+            other_apis.check_events(&txns).await;
+        }
         let (model, replayed) = replay::replay(base, &entries, &txns);
         check_final_states(&ensemble, &model).await;
         let ordered = replay::check_order(&entries);
@@ -327,7 +343,7 @@ async fn finish(mut client: RecordingClient) -> u64 {
         async || client.inner.exists(LOCK).consistency(Consistency::Linearizable).await.unwrap().stat.is_none();
     wait::until("the release of the lock", is_free).await;
     let data = client.unique_data();
-    match client.write(recording_client::create("/finished", data)).await {
+    match client.write(recording_client::create(FINISHED, data)).await {
         Answer::Done { zxid, .. } => zxid.0,
         other => panic!("a write without faults has failed: {other:?}"),
     }

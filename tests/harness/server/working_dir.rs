@@ -3,8 +3,10 @@
 use std::fs::{self, File};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
+use std::sync::LazyLock;
 use std::thread;
 
+use regex::Regex;
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -13,6 +15,11 @@ use crate::harness::wait;
 
 /// Number of log lines that are shown when a test has failed.
 const LOG_LINES_MAX: usize = 40;
+
+/// A line of the log that no fault of a test can excuse: a panic, or an internal error.
+static BUG: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r#"panicked at|ERROR.*(internal error|code"?[=:]"?INTERNAL)"#).expect("the expression is valid")
+});
 
 /// A temporary directory with the log and the standard output of a process.
 pub(crate) struct WorkingDir(TempDir);
@@ -57,10 +64,11 @@ impl WorkingDir {
         (child, addresses)
     }
 
-    /// Searches the output of an ended process for secrets. If the test has failed, prints the end of the log instead.
+    /// Searches the output of an ended process for signs of bugs, and for secrets. If the test has failed, prints the end
+    /// of the log instead.
     ///
     /// # Panics
-    /// If the output contains a secret.
+    /// If the process has panicked or logged an internal error, or if its output contains a secret.
     pub(crate) fn check_output(&self, process: &str) {
         if thread::panicking() {
             let log = self.log();
@@ -69,6 +77,10 @@ impl WorkingDir {
             lines[lines.len().saturating_sub(LOG_LINES_MAX)..].iter().for_each(|line| eprintln!("  {line}"));
             return;
         }
+        let log = self.log();
+        // The message of a panic is in the line after its place.
+        let from_bug: Vec<&str> = log.lines().skip_while(|line| !BUG.is_match(line)).take(2).collect();
+        assert!(from_bug.is_empty(), "{process} has shown a bug:\n{}", from_bug.join("\n"));
         // Subdirectories are not searched, because the data directory stores the secrets of sessions.
         for entry in fs::read_dir(self.path()).expect("the directory exists") {
             let path = entry.expect("the directory can be read").path();

@@ -6,8 +6,8 @@
 
 use std::time::Duration;
 
-use quorate_client::{Client, Member, Members, Membership};
-use quorate_tests::harness::Ensemble;
+use quorate_client::{Client, Error, Member, Members, Membership, Reason};
+use quorate_tests::harness::{Ensemble, outage};
 
 use crate::cluster::random::Random;
 
@@ -96,7 +96,7 @@ async fn transfer(client: &Client, known: &Members, random: &mut Random) -> &'st
     };
     match transfer.timeout(TIMEOUT).await {
         Ok(_) => "leadership transfers",
-        Err(_) => "leadership transfers in doubt",
+        Err(error) => describe_failure(&error, "leadership transfers in doubt"),
     }
 }
 
@@ -112,7 +112,7 @@ async fn add(ensemble: &Ensemble, client: &Client, known: &Members, id: u8, rand
     let adding = client.reconfigure().add(ensemble.spec(id, membership)).version(known.version);
     match adding.timeout(TIMEOUT).await {
         Ok(_) => description,
-        Err(_) => "membership changes refused or in doubt",
+        Err(error) => describe_failure(&error, "membership changes refused or in doubt"),
     }
 }
 
@@ -122,6 +122,13 @@ async fn remove(ensemble: &mut Ensemble, client: &Client, known: &Members, id: u
             ensemble.retire(id);
             "removed"
         }
-        Err(_) => "membership changes refused or in doubt",
+        Err(error) => describe_failure(&error, "membership changes refused or in doubt"),
     }
+}
+
+/// Besides outages, a change can meet another change, or members that have changed since they were listed.
+fn describe_failure(error: &Error, description: &'static str) -> &'static str {
+    use Reason::{BadArguments, BadVersion, NoServer, ReconfigInProgress, ServersNotReady};
+    outage::expect(error, &[ServersNotReady, ReconfigInProgress, BadVersion, NoServer, BadArguments]);
+    description
 }

@@ -5,15 +5,22 @@ use std::time::Instant;
 use bytes::Bytes;
 use quorate_client::reply::{MultiReply, MultiResult};
 use quorate_client::{Client, Consistency, CreateMode, Error, Reason, Session, Stat};
+use quorate_tests::harness::{Failure, PlainClient, outage};
 use quorate_types::{
     Acl, Child, Code, LocalOp, Op, Path, Precondition, ReadOp, Reply, Response, SessionId, Update, WriteOp, Zxid,
 };
 
 use super::journal::{Answer, Entry, Journal};
 
+/// What the workloads bring about, besides the errors of outages.
+const EXPECTED: [Reason; 5] =
+    [Reason::NoNode, Reason::NodeExists, Reason::BadVersion, Reason::SessionExpired, Reason::RequestIdForgotten];
+
 /// A client with one request at a time.
 pub(super) struct RecordingClient {
     pub(super) inner: Client,
+    /// If set, this client sends the requests instead of the library.
+    plain: Option<PlainClient>,
     pub(super) number: usize,
     pub(super) journal: Journal,
     request_count: u64,
@@ -21,7 +28,12 @@ pub(super) struct RecordingClient {
 
 impl RecordingClient {
     pub(super) fn new(client: Client, number: usize, journal: Journal) -> RecordingClient {
-        RecordingClient { inner: client, number, journal, request_count: 0 }
+        RecordingClient { inner: client, plain: None, number, journal, request_count: 0 }
+    }
+
+    /// For workloads that need only what a [`PlainClient`] can do.
+    pub(super) fn through(self, plain: PlainClient) -> RecordingClient {
+        RecordingClient { plain: Some(plain), ..self }
     }
 
     /// Returns data that no other request writes.
@@ -56,20 +68,17 @@ impl RecordingClient {
     async fn execute(&mut self, op: Op, session: Option<&Session>, consistency: Consistency) -> Answer {
         self.request_count += 1;
         let (called, began) = (self.journal.now(), Instant::now());
-        let client: &Client = session.map_or(&self.inner, |session| session);
-        let outcome = send(client, &op, consistency).await;
-        let (at, ended) = (self.journal.now(), Instant::now());
-        let is_refusal =
-            |error: &Error| matches!(error.reason(), Reason::NodeExists | Reason::NoNode | Reason::BadVersion);
-        let has_failed = outcome.as_ref().is_err_and(|error| !is_definite(error) && !is_refusal(error));
-        let answer = match outcome {
-            Ok((zxid, reply)) => Answer::Done { at, zxid: Zxid(zxid), reply },
-            Err(error) if is_definite(&error) => Answer::Refused { at, reason: error.reason() },
-            Err(error) => {
-                println!("storm: client {} has an unknown result: {error:?}", self.number);
-                Answer::Unknown
-            }
+        let (answer, has_failed) = match &mut self.plain {
+            // No library repeats these requests, so they may fail even in a rolling restart.
+            Some(plain) => match plain.send(&op).await {
+                Ok((zxid, reply)) => (Answer::Done { at: self.journal.now(), zxid, reply }, false),
+                Err(Failure::Refused(reason)) => (Answer::Refused { at: self.journal.now(), reason }, false),
+                Err(Failure::Outage) => (Answer::Unknown, false),
+                Err(Failure::Unsent) => return Answer::Unknown,
+            },
+            None => self.call_library(&op, session, consistency).await,
         };
+        let ended = Instant::now();
         let session = session.map_or(SessionId::NONE, |session| SessionId(session.id()));
         let is_linearizable = consistency == Consistency::Linearizable;
         let entry = Entry {
@@ -85,6 +94,24 @@ impl RecordingClient {
         };
         self.journal.add(entry);
         answer
+    }
+
+    /// Also returns [`Entry::has_failed`].
+    async fn call_library(&self, op: &Op, session: Option<&Session>, consistency: Consistency) -> (Answer, bool) {
+        let client: &Client = session.map_or(&self.inner, |session| session);
+        let outcome = send(client, op, consistency).await;
+        let at = self.journal.now();
+        let error = match outcome {
+            Ok((zxid, reply)) => return (Answer::Done { at, zxid: Zxid(zxid), reply }, false),
+            Err(error) => error,
+        };
+        outage::expect(&error, &EXPECTED);
+        if is_definite(&error) {
+            return (Answer::Refused { at, reason: error.reason() }, false);
+        }
+        println!("storm: client {} has an unknown result: {error:?}", self.number);
+        let is_refusal = matches!(error.reason(), Reason::NodeExists | Reason::NoNode | Reason::BadVersion);
+        (Answer::Unknown, !is_refusal)
     }
 }
 

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use quorate_client::{Reason, Session};
+use quorate_tests::harness::outage;
 use quorate_types::{CreateMode, Precondition, Reply, Update, WriteOp, Zxid};
 
 use super::journal::Answer;
@@ -168,7 +169,8 @@ pub(super) async fn consume(client: &mut RecordingClient) -> bool {
 /// Acquires the lock, makes some changes that only the holder of the lock may make, and releases the lock.
 async fn use_lock(client: &mut RecordingClient, session: &mut Option<Session>, random: &mut Random, shared: &Shared) {
     let Some(owner) = session else {
-        *session = client.inner.open_session(SESSION_TIMEOUT).await.ok();
+        let opened = client.inner.open_session(SESSION_TIMEOUT).await;
+        *session = opened.inspect_err(|error| outage::expect(error, &[Reason::SessionExpired])).ok();
         return;
     };
     let acquire = create_with_mode(LOCK, client.unique_data(), CreateMode::Ephemeral);
