@@ -122,7 +122,7 @@ async fn rust_client_takes_no_part_for_the_whole() {
     let stage = Stage::new().await;
     let client = Client::builder().addresses([&stage.proxy.address]).request_timeout(WAIT_MAX).build();
     let transfers = [&OF_LIBRARIES[..], &[Search, Backup]].concat();
-    stage.check("rust", Reader::Rust(client, None), &transfers).await;
+    stage.check("rust", Reader::Rust(Box::new(client), None), &transfers).await;
 }
 
 #[tokio::test]
@@ -135,7 +135,7 @@ async fn command_line_takes_no_part_for_the_whole() {
 #[tokio::test]
 async fn gateway_takes_no_part_for_the_whole() {
     let stage = Stage::new().await;
-    let reader = Reader::Gateway(Gateway::start(&[&stage.proxy.address], &[]));
+    let reader = Reader::Gateway(Box::new(Gateway::start(&[&stage.proxy.address], &[])));
     stage.check("a gateway", reader, &[Value, Tree, OtherTree, Search, Backup, Changes, State, Leader]).await;
 }
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use quorate_client::{Client, MemberAddress, MemberSpec, Membership, Reason};
-use quorate_tests::harness::{Server, ServerOptions, WAIT_MAX, free_address, wait};
+use quorate_tests::harness::{Server, ServerOptions, WAIT_MAX, free_address, outage, wait};
 
 use super::WRITE_PAUSE;
 
@@ -86,8 +86,9 @@ async fn write(client: Client, stop: Arc<AtomicBool>) -> BTreeSet<String> {
     while !stop.load(Ordering::Relaxed) {
         let name = format!("{count}");
         count += 1;
-        if client.create(format!("/written/{name}"), "").await.is_ok() {
-            acknowledged.insert(name);
+        match client.create(format!("/written/{name}"), "").await {
+            Ok(_) => drop(acknowledged.insert(name)),
+            Err(error) => outage::expect(&error, &[Reason::RequestIdForgotten]),
         }
         tokio::time::sleep(WRITE_PAUSE).await;
     }

@@ -29,7 +29,7 @@ enum Protocol {
 pub enum Failure {
     /// The request was not sent, because there was no connection.
     Unsent,
-    /// The state of the znode does not allow the request, which had no effect.
+    /// The state of the znode, or a full disk, does not allow the request, which had no effect.
     Refused(Reason),
     /// An outage has hit the request. A write may take effect, or may have done so.
     Outage,

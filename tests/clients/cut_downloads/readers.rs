@@ -17,10 +17,10 @@ use super::{CHILDREN, SESSION_TIMEOUT};
 pub(super) enum Reader {
     Library(Box<ClientProgram>),
     /// With the session of the present case.
-    Rust(Client, Option<Session>),
+    Rust(Box<Client>, Option<Box<Session>>),
     /// With the address of the server.
     CommandLine(String),
-    Gateway(Gateway),
+    Gateway(Box<Gateway>),
 }
 
 /// All that a reader has received without a sign of an error; or its error.
@@ -69,7 +69,7 @@ async fn with_library(program: &mut ClientProgram, transfer: Transfer, tree_zxid
 
 async fn with_rust(
     client: &Client,
-    session: &mut Option<Session>,
+    session: &mut Option<Box<Session>>,
     transfer: Transfer,
     tree_zxid: u64,
 ) -> Result<String, Error> {
@@ -100,7 +100,7 @@ async fn with_rust(
         }
         Leader => format!("{:?}", client.lock_holders("/election").follow().next().await.transpose()?),
         KeepAlive => {
-            *session = Some(client.open_session(SESSION_TIMEOUT).await?);
+            *session = Some(Box::new(client.open_session(SESSION_TIMEOUT).await?));
             String::new()
         }
         OtherTree => panic!("the client has no {transfer:?}"),

@@ -7,7 +7,7 @@ use quorate_client::recipes::Lock;
 use quorate_client::{Client, Reason};
 use quorate_simulation::report;
 use quorate_tests::harness::{
-    ContinuousWriter, Ensemble, EnsembleOptions, FileKinds, WAIT_MAX, longest_gap, strict, wait,
+    ContinuousWriter, Ensemble, EnsembleOptions, FileKinds, WAIT_MAX, longest_gap, outage, strict, wait,
 };
 
 use super::{client, read};
@@ -166,7 +166,8 @@ async fn ensemble_with_full_disks_serves_reads_and_recovers() {
         assert_eq!(read(&client(&ensemble, &[id]), "/value").await.unwrap(), "kept");
     }
     ensemble.ids().for_each(|id| ensemble.server(id).faults().repair_disk());
-    wait::until("writes to succeed", async || writer.set("/value", "again").await.ok()).await;
+    let write = async || writer.set("/value", "again").await.inspect_err(|it| outage::expect(it, &[Reason::DiskFull]));
+    wait::until("writes to succeed", write).await;
     drop(wait::on("the lock", waiting).await.unwrap());
     ensemble.wait_until_converged().await;
 }

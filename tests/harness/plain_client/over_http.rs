@@ -60,13 +60,14 @@ impl Http {
     }
 }
 
-/// Returns `None` for a problem that neither an outage nor the state of a znode explains.
+/// Returns `None` for a problem that is no [`Failure`].
 fn failure(problem: &Value) -> Option<Failure> {
     let reason = match problem["code"].as_str()? {
         "UNAVAILABLE" | "DEADLINE_EXCEEDED" => return Some(Failure::Outage),
         "NO_NODE" => Reason::NoNode,
         "NODE_EXISTS" => Reason::NodeExists,
         "BAD_VERSION" => Reason::BadVersion,
+        "DISK_FULL" => Reason::DiskFull,
         "REQUEST_ID_FORGOTTEN" => Reason::RequestIdForgotten,
         _ => return None,
     };

@@ -97,7 +97,7 @@ async fn call(connection: &mut Connection, request: &Request<'_>) -> Outcome {
     Ok((header.zxid, reply))
 }
 
-/// Returns `None` for an error that neither an outage nor the state of a znode explains.
+/// Returns `None` for an error that is no [`Failure`].
 fn failure(error: i32) -> Option<Failure> {
     let known = [
         (Code::Unavailable, Failure::Outage),
@@ -105,6 +105,7 @@ fn failure(error: i32) -> Option<Failure> {
         (Code::NoNode, Failure::Refused(Reason::NoNode)),
         (Code::NodeExists, Failure::Refused(Reason::NodeExists)),
         (Code::BadVersion, Failure::Refused(Reason::BadVersion)),
+        (Code::DiskFull, Failure::Refused(Reason::DiskFull)),
     ];
     known.into_iter().find(|(code, _)| code.zookeeper() == error).map(|(_, failure)| failure)
 }

@@ -211,6 +211,10 @@ impl Client {
     /// it ends, each request is repeated as a call of its own, where an error hits only the request that causes it.
     fn may_share_channel(&self, request: &mut Request, failures: u32) -> bool {
         let operation = &mut request.operation;
+        // Keep-alives have a Channel to themselves. Each call of its own would count as a stream of the caller's tenant.
+        if matches!(operation, WireOperation::KeepAlive(_)) {
+            return true;
+        }
         let is_ahead = |wanted: v1::ZxidBound| self.core.observed.min_zxid().is_none_or(|seen| seen.zxid < wanted.zxid);
         let may_wait = may_wait_for_room(operation)
             || operation::min_zxid(operation).is_some_and(is_ahead)

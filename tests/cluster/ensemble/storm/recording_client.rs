@@ -12,9 +12,19 @@ use quorate_types::{
 
 use super::journal::{Answer, Entry, Journal};
 
-/// What the workloads bring about, besides the errors of outages.
-const EXPECTED: [Reason; 5] =
-    [Reason::NoNode, Reason::NodeExists, Reason::BadVersion, Reason::SessionExpired, Reason::RequestIdForgotten];
+/// The errors of a storm besides those of outages.
+pub(super) const EXPECTED: [Reason; 7] = [
+    // The workloads contend for their znodes.
+    Reason::NoNode,
+    Reason::NodeExists,
+    Reason::BadVersion,
+    // A client is cut off for longer than its session's timeout, or a paused server attaches the session late.
+    Reason::SessionExpired,
+    Reason::SessionMoved,
+    // A write is repeated at a server that has just loaded a snapshot.
+    Reason::RequestIdForgotten,
+    Reason::DiskFull,
+];
 
 /// A client with one request at a time.
 pub(super) struct RecordingClient {

@@ -9,7 +9,7 @@ use quorate_tests::harness::outage;
 use quorate_types::{CreateMode, Precondition, Reply, Update, WriteOp, Zxid};
 
 use super::journal::Answer;
-use super::recording_client::{RecordingClient, create, create_with_mode, delete, get, list, path, set_data};
+use super::recording_client::{EXPECTED, RecordingClient, create, create_with_mode, delete, get, list, path, set_data};
 use crate::cluster::random::Random;
 
 /// Time after which clients use new registers and counters. The checker needs a short history of each znode.
@@ -170,7 +170,7 @@ pub(super) async fn consume(client: &mut RecordingClient) -> bool {
 async fn use_lock(client: &mut RecordingClient, session: &mut Option<Session>, random: &mut Random, shared: &Shared) {
     let Some(owner) = session else {
         let opened = client.inner.open_session(SESSION_TIMEOUT).await;
-        *session = opened.inspect_err(|error| outage::expect(error, &[Reason::SessionExpired])).ok();
+        *session = opened.inspect_err(|error| outage::expect(error, &EXPECTED)).ok();
         return;
     };
     let acquire = create_with_mode(LOCK, client.unique_data(), CreateMode::Ephemeral);
