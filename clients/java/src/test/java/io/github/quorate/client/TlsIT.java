@@ -176,6 +176,9 @@ class TlsIT {
       var network =
           new Network(
               host -> {
+                if (host.equals("127.0.0.1")) {
+                  return List.of(InetAddress.getByName(host));
+                }
                 throw new UnknownHostException(host);
               },
               environment);
