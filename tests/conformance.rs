@@ -1,5 +1,5 @@
-//! Runs the conformance vectors on a real server: through unary gRPC calls, the `Channel` RPC, HTTP, or the program of a
-//! client library.
+//! Runs the conformance vectors on a real server: through unary gRPC calls, the `Channel` RPC, HTTP, or the program of
+//! a client library.
 
 mod api;
 mod channel;

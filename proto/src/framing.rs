@@ -3,8 +3,8 @@
 //! tonic keeps a buffer for each direction of a stream, which stays as large as the largest message has made it. Here
 //! each message has memory of its own, so a stream that waits has none.
 //!
-//! [`Messages`] takes the place of tonic's decoder, and so makes its checks: no message is compressed or above the limit,
-//! the body does not end within a message, and a response is complete only if it ends with `grpc-status: 0`.
+//! [`Messages`] takes the place of tonic's decoder, and so makes its checks: no message is compressed or above the
+//! limit, the body does not end within a message, and a response is complete only if it ends with `grpc-status: 0`.
 
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};

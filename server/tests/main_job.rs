@@ -1,5 +1,5 @@
-//! The main job, with the real program: a server answers the conformance vectors, and an ensemble keeps every acknowledged
-//! write when its leader fails. `tests/run` has all other tests of real processes.
+//! The main job, with the real program: a server answers the conformance vectors, and an ensemble keeps every
+//! acknowledged write when its leader fails. `tests/run` has all other tests of real processes.
 #![cfg(target_os = "linux")]
 #![allow(clippy::unwrap_used)]
 

@@ -1,6 +1,6 @@
-//! Cuts each download and stream before, within and after each of its messages, in each way in which a server or a proxy can
-//! end a response. The libraries, the command line and a separate gateway then return the whole, or report an error. What
-//! they can repeat or resume has to be whole. `cluster::cut_uploads` does the same with requests.
+//! Cuts each download and stream before, within and after each of its messages, in each way in which a server or a
+//! proxy can end a response. The libraries, the command line and a separate gateway then return the whole, or report an
+//! error. What they can repeat or resume has to be whole. `cluster::cut_uploads` does the same with requests.
 
 mod proxy;
 mod readers;
@@ -33,7 +33,8 @@ const OF_LIBRARIES: [Transfer; 6] = [Value, Tree, Changes, State, Leader, KeepAl
 /// The number of children of `/tree`.
 const CHILDREN: usize = 150;
 
-/// The size of the first two children, and of `/value`. With them, each kind of transfer of the tree has several messages.
+/// The size of the first two children, and of `/value`. With them, each kind of transfer of the tree has several
+/// messages.
 const LARGE_BYTES: usize = 140_000;
 
 /// What the value of `/value` ends with, and what the leader of `/election` has published.

@@ -1,5 +1,5 @@
-//! Cuts the uploads of all three APIs after each of their pieces, in each way in which a client or a proxy can end a request.
-//! None of them may be stored. `clients::cut_downloads` does the same with responses.
+//! Cuts the uploads of all three APIs after each of their pieces, in each way in which a client or a proxy can end a
+//! request. None of them may be stored. `clients::cut_downloads` does the same with responses.
 
 mod wire;
 

@@ -21,7 +21,8 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 /// The commits of the releases. The second has added tenants, the third takeovers, the fourth protected subtrees, the
-/// lock calls and labels of backups, the fifth the mark on the directory of a lock, and the sixth founding ids and copies.
+/// lock calls and labels of backups, the fifth the mark on the directory of a lock, and the sixth founding ids and
+/// copies.
 const RELEASES: [&str; 6] = [FIRST_RELEASE, "15481274", "eccdc6f0", "1bb3f034", "8d3bf350", "eadb1449"];
 
 const FIRST_RELEASE: &str = "9f11184";

@@ -9,7 +9,8 @@ use super::remove_settings;
 /// Set by [`use_built_binary`].
 static BUILT: OnceLock<PathBuf> = OnceLock::new();
 
-/// For the tests of the package `quorate`, for which Cargo has built the program already. Call it before a server starts.
+/// For the tests of the package `quorate`, for which Cargo has built the program already. Call it before a server
+/// starts.
 pub fn use_built_binary(path: &str) {
     BUILT.get_or_init(|| path.into());
 }

@@ -1,5 +1,5 @@
-//! The errors that `docs/using/failures.md` names for servers that die, hang, are cut off or have no quorum. A client in a
-//! test with such faults accepts no others.
+//! The errors that `docs/using/failures.md` names for servers that die, hang, are cut off or have no quorum. A client
+//! in a test with such faults accepts no others.
 
 use quorate_client::{Error, Reason};
 

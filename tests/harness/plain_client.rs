@@ -1,5 +1,5 @@
-//! `PlainClient`: a client of the HTTP API or of ZooKeeper's protocol for tests with faults. It sends each request once, and
-//! accepts only the errors that the manual names for an [outage](super::outage).
+//! `PlainClient`: a client of the HTTP API or of ZooKeeper's protocol for tests with faults. It sends each request
+//! once, and accepts only the errors that the manual names for an [outage](super::outage).
 
 mod over_http;
 mod over_zookeeper;

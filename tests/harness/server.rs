@@ -34,7 +34,8 @@ pub struct ServerOptions {
 }
 
 /// A server process. Killed when dropped. The test then fails if the server has panicked, has logged an internal
-/// error, or has written a secret to its log or another output. If the test has failed already, the end of the log is printed.
+/// error, or has written a secret to its log or another output. If the test has failed already, the end of the log is
+/// printed.
 pub struct Server {
     options: ServerOptions,
     child: Child,

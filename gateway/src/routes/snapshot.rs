@@ -168,8 +168,8 @@ pub(crate) async fn put(ForCaller(gateway): ForCaller, request: Request) -> Resu
     Ok(ResponseBuilder::new(&gateway, StatusCode::OK, restored.zxid).json(&document).finish())
 }
 
-/// Returns the pieces of a body, and its last byte only once the body has ended. If it is interrupted, even after all its
-/// bytes, the servers get an incomplete backup, and reject it.
+/// Returns the pieces of a body, and its last byte only once the body has ended. If it is interrupted, even after all
+/// its bytes, the servers get an incomplete backup, and reject it.
 fn pieces_of_whole_body(body: Body, body_end: Arc<OnceLock<BodyEnd>>) -> impl Stream<Item = Bytes> {
     stream::unfold(Some((body, Bytes::new(), body_end)), async |state| {
         let (mut body, last_byte, body_end) = state?;

@@ -7,7 +7,8 @@ use quorate_auth::{Digests, Logins};
 use quorate_proto::peer::v1::MemberAddress;
 use quorate_types::ServerId;
 
-/// What the window of a connection has beyond those of its streams. h2 announces freed bytes late, when they have added up.
+/// What the window of a connection has beyond those of its streams. h2 announces freed bytes late, when they have added
+/// up.
 const SPARE_STREAM_WINDOWS: u32 = 24;
 
 /// A new or lower limit would break existing clients.
@@ -86,9 +87,9 @@ impl Config {
     /// Flow-control window of a connection: more than the windows of all its streams. A message that waits for memory
     /// leaves the window of its stream unread, and such streams must not keep the others from sending.
     ///
-    /// hyper derives another limit from this window: h2 closes a connection whose unread small frames, at 256 bytes each,
-    /// take half of it. Clients such as grpc-go send each message in a frame of its own, and 50,000 of them fit into the
-    /// window of one stream.
+    /// hyper derives another limit from this window: h2 closes a connection whose unread small frames, at 256 bytes
+    /// each, take half of it. Clients such as grpc-go send each message in a frame of its own, and 50,000 of them fit
+    /// into the window of one stream.
     pub(crate) fn connection_window_bytes(&self) -> u32 {
         (self.concurrent_streams_max + SPARE_STREAM_WINDOWS) * self.stream_window_bytes
     }

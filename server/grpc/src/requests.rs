@@ -25,8 +25,8 @@ use super::route::IncomingBody;
 /// A small message often arrives just after its headers, or in two frames. Only one that is this late gets an account.
 const LATE: Duration = Duration::from_secs(1);
 
-/// Time for the end of a request after its only message. Until then, a second message or a reset refuses the call. After
-/// it, the message counts as the whole request, so that a client that never ends its requests is still served.
+/// Time for the end of a request after its only message. Until then, a second message or a reset refuses the call.
+/// After it, the message counts as the whole request, so that a client that never ends its requests is still served.
 const END_WAIT_MAX: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

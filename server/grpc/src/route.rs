@@ -444,7 +444,8 @@ fn converted<R>(
     (reply, context, zxid, idempotency): (quorate_types::Reply, ReplyContext, Zxid, Idempotency),
     convert_reply: fn(quorate_types::Reply, &ReplyContext, Option<v1::ReplyHeader>) -> Option<R>,
 ) -> Result<R, Status> {
-    // The server may have applied later txns by now. A watch that began after them would miss their changes to this read.
+    // The server may have applied later txns by now. A watch that began after them would miss their changes to this
+    // read.
     let header = Header { zxid, ..handles.published.header() };
     convert_reply(reply, &context, Some(reply_header(&header)))
         .ok_or_else(|| error::status(&convert::unexpected_reply(), zxid, header, idempotency))

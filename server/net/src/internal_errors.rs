@@ -1,4 +1,5 @@
-//! The faults of this process that a client sees as `INTERNAL`. Each is a bug, so each is logged as an error and counted.
+//! The faults of this process that a client sees as `INTERNAL`. Each is a bug, so each is logged as an error and
+//! counted.
 //!
 //! A malformed message of a client or of another server is no such fault: it gets an error that names its cause.
 

@@ -78,8 +78,8 @@ impl Context {
         self.pipeline.complete(outbox, tag, zxid, response, &mut self.effects);
     }
 
-    /// Answers the write of a client of this server whose record was applied at `zxid`. A request gets only one reply: if
-    /// this server has lost its leader meanwhile, the client has already been told that the outcome is unknown.
+    /// Answers the write of a client of this server whose record was applied at `zxid`. A request gets only one reply:
+    /// if this server has lost its leader meanwhile, the client has already been told that the outcome is unknown.
     pub(crate) fn answer_applied(&mut self, zxid: Zxid, outbox: OutboxId, tag: Tag, reply: Reply) {
         self.forwarded.remove(&(outbox, tag));
         if self.pipeline.awaits_write(outbox, tag) {

@@ -64,8 +64,8 @@ impl WorkingDir {
         (child, addresses)
     }
 
-    /// Searches the output of an ended process for signs of bugs, and for secrets. If the test has failed, prints the end
-    /// of the log instead.
+    /// Searches the output of an ended process for signs of bugs, and for secrets. If the test has failed, prints the
+    /// end of the log instead.
     ///
     /// # Panics
     /// If the process has panicked or logged an internal error, or if its output contains a secret.

@@ -186,8 +186,8 @@ fn access_gained_during_move(world: &mut World, [leader, former, next]: [Id; 3])
     assert_eq!((watch.resumed, watch.compacted), (1, 1), "WatchAccess: a watch resumes although it has gained access");
 }
 
-/// A follower loses its leader, which has already proposed a forwarded write. The follower reports an unknown outcome, and
-/// then applies the txn. That must not answer the write again.
+/// A follower loses its leader, which has already proposed a forwarded write. The follower reports an unknown outcome,
+/// and then applies the txn. That must not answer the write again.
 fn write_outlives_leader(world: &mut World, [leader, follower, _]: [Id; 3]) {
     let mut client = Client::new(world, follower, Order::None, None);
     world.network.clog(leader, follower, world.now_us + PAUSE_US);

@@ -20,8 +20,8 @@ pub(super) const NEXT_ADDRESS_DELAY: Duration = Duration::from_millis(250);
 pub(super) struct Race {
     /// Limits the lookup of the name, and each attempt from its own start.
     pub(super) timeout: Duration,
-    /// Number of attempts since the last success. If a caller gives up in the middle of a race, the next race goes on with
-    /// the addresses that were not tried.
+    /// Number of attempts since the last success. If a caller gives up in the middle of a race, the next race goes on
+    /// with the addresses that were not tried.
     attempts: AtomicUsize,
 }
 

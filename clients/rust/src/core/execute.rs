@@ -206,12 +206,14 @@ impl Client {
     }
 
     /// Whether a gateway may put this attempt on a Channel. Its requests come from callers that know nothing of each
-    /// other, and none may fail because of another. But an error can end a whole Channel, and a request that waits at the
-    /// server holds up those behind it. So a Channel gets only first attempts that can be repeated and need not wait. If
-    /// it ends, each request is repeated as a call of its own, where an error hits only the request that causes it.
+    /// other, and none may fail because of another. But an error can end a whole Channel, and a request that waits at
+    /// the server holds up those behind it. So a Channel gets only first attempts that can be repeated and need not
+    /// wait. If it ends, each request is repeated as a call of its own, where an error hits only the request that
+    /// causes it.
     fn may_share_channel(&self, request: &mut Request, failures: u32) -> bool {
         let operation = &mut request.operation;
-        // Keep-alives have a Channel to themselves. Each call of its own would count as a stream of the caller's tenant.
+        // Keep-alives have a Channel to themselves. Each call of its own would count as a stream of the caller's
+        // tenant.
         if matches!(operation, WireOperation::KeepAlive(_)) {
             return true;
         }

@@ -1,5 +1,5 @@
-//! The tree streams of the fake server, and its unary calls about znodes. These get the same replies as the operations on
-//! a Channel.
+//! The tree streams of the fake server, and its unary calls about znodes. These get the same replies as the operations
+//! on a Channel.
 
 use std::collections::HashMap;
 use std::time::Duration;

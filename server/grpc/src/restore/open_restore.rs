@@ -1,7 +1,7 @@
 //! `OpenRestore`: a restore that has begun at the leader, and is aborted there unless it finishes.
 //!
-//! The leader takes one restore at a time, and gives up an idle one only after a timeout. A call whose client goes away is
-//! dropped wherever it waits. Without the abort, the client's next attempt would fail with `RESTORE_IN_PROGRESS`.
+//! The leader takes one restore at a time, and gives up an idle one only after a timeout. A call whose client goes away
+//! is dropped wherever it waits. Without the abort, the client's next attempt would fail with `RESTORE_IN_PROGRESS`.
 
 use std::sync::Arc;
 

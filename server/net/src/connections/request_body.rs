@@ -1,9 +1,9 @@
 //! `RequestBody`: the body of an HTTP request, which ends without an error only if its client has ended it.
 //!
-//! hyper reports `RST_STREAM(NO_ERROR)` as the normal end of a body, because a server may send that frame after a complete
-//! response. From a client it means that the rest of the request will not come. Node.js sends it for `stream.destroy()`,
-//! and Envoy when its own client has vanished. hyper checks everything else: the declared length, the last chunk of
-//! HTTP/1, other resets, and the end of the connection.
+//! hyper reports `RST_STREAM(NO_ERROR)` as the normal end of a body, because a server may send that frame after a
+//! complete response. From a client it means that the rest of the request will not come. Node.js sends it for
+//! `stream.destroy()`, and Envoy when its own client has vanished. hyper checks everything else: the declared length,
+//! the last chunk of HTTP/1, other resets, and the end of the connection.
 
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};

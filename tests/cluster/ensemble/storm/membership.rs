@@ -126,7 +126,8 @@ async fn remove(ensemble: &mut Ensemble, client: &Client, known: &Members, id: u
     }
 }
 
-/// Besides outages and full disks, a change can meet another change, or members that have changed since they were listed.
+/// Besides outages and full disks, a change can meet another change, or members that have changed since they were
+/// listed.
 fn describe_failure(error: &Error, description: &'static str) -> &'static str {
     use Reason::{BadArguments, BadVersion, DiskFull, NoServer, ReconfigInProgress, ServersNotReady};
     outage::expect(error, &[ServersNotReady, ReconfigInProgress, BadVersion, NoServer, BadArguments, DiskFull]);

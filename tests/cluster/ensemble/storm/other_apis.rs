@@ -1,5 +1,5 @@
-//! `OtherApis`: the clients of a storm that use no library. They speak HTTP to the servers and to a separate gateway, or
-//! ZooKeeper's protocol. Their requests go into the same journal as those of the library.
+//! `OtherApis`: the clients of a storm that use no library. They speak HTTP to the servers and to a separate gateway,
+//! or ZooKeeper's protocol. Their requests go into the same journal as those of the library.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! OneReply: no request is answered twice, whether its outbox is ordered or not. The APIs rely on that: a Channel ends at
-//! a reply that it does not await.
+//! OneReply: no request is answered twice, whether its outbox is ordered or not. The APIs rely on that: a Channel ends
+//! at a reply that it does not await.
 
 use std::collections::BTreeSet;
 
