@@ -3,7 +3,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    quorate/pod-checksum: 46d3fe5ab1635188
+    quorate/pod-checksum: ea22c818e70f2335
   labels:
     app.kubernetes.io/name: quorate
   name: quorate

@@ -3,7 +3,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    quorate/pod-checksum: a44dd7b5ed2f6f80
+    quorate/pod-checksum: b8e0483aac30e74f
   labels:
     app.kubernetes.io/name: quorate
   name: quorate

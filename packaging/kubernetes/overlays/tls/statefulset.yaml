@@ -3,7 +3,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    quorate/pod-checksum: e4d3293d35e16f82
+    quorate/pod-checksum: 2e04dcb6cd82e7bb
   labels:
     app.kubernetes.io/name: quorate
   name: quorate
