@@ -147,7 +147,8 @@ impl Api {
                 created.inspect_err(|error| outage::expect(error, &[Reason::RequestIdForgotten])).is_ok()
             }
             Api::Plain(client) => {
-                let (path, acl) = (Path::new(path).unwrap(), Acl::OPEN.entries());
+                let path = Path::new(path).unwrap();
+                let acl = Acl::OPEN.entries();
                 let create = WriteOp::Create { path, data: None, acl, mode: CreateMode::Persistent, parents: false };
                 match client.send(&Update::Write(create).into()).await {
                     Ok(_) => true,

@@ -371,7 +371,8 @@ async fn check_protected(release: &str) {
 #[tokio::test]
 async fn released_copies_of_a_queue_number_new_jobs_above_the_copied_ones() {
     for release in &RELEASES[5..] {
-        let (home, recorded) = (unpack(release, "copies"), read_recorded(release, "copies"));
+        let home = unpack(release, "copies");
+        let recorded = read_recorded(release, "copies");
         assert_eq!(recorded.state["digest"], replay_digest(&home.path().join("data")), "{release}");
         let server = serve(&home);
         assert_same_state(&server.rest(), &recorded, release).await;

@@ -33,7 +33,7 @@ async fn deadline_within_a_message_resets_the_stream() {
     let (mut requests, _) = http2::connect(server.address("grpc"), &h2::client::Builder::new()).await;
     let get = framing::encode(&v1::GetRequest { path: "/large".to_owned(), ..Default::default() });
     // On a busy machine, the deadline can pass before the response begins.
-    let mut response = wait::until("the beginning of the value", async || {
+    let (mut body, mut unreleased_bytes) = wait::until("the beginning of the value", async || {
         let head = http2::grpc_head("ZnodeService/Get").header("grpc-timeout", "1S").body(()).unwrap();
         let (response, mut body) = requests.send_request(head, false).unwrap();
         body.send_data(get.clone(), true).unwrap();
@@ -43,7 +43,6 @@ async fn deadline_within_a_message_resets_the_stream() {
     })
     .await;
     tokio::time::sleep(Duration::from_millis(1_500)).await;
-    let (body, mut unreleased_bytes) = (&mut response.0, response.1);
     let reset = loop {
         body.flow_control().release_capacity(unreleased_bytes).unwrap();
         match body.data().await.expect("the stream is reset before its end") {

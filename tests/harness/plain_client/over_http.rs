@@ -21,7 +21,8 @@ impl Http {
     pub(super) async fn send(&self, address: &str, op: &Op, timeout: Duration) -> Outcome {
         let failure_of = |error: reqwest::Error| if error.is_connect() { Failure::Unsent } else { Failure::Outage };
         let response = self.request(address, op).timeout(timeout).send().await.map_err(failure_of)?;
-        let (status, headers) = (response.status(), response.headers().clone());
+        let status = response.status();
+        let headers = response.headers().clone();
         let body = response.bytes().await.map_err(failure_of)?;
         let document: Value = serde_json::from_slice(&body).unwrap_or_default();
         if !status.is_success() {
