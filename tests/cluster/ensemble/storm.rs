@@ -13,6 +13,7 @@
 //! | `updates` | rolling updates from released versions |
 //! | `watchers` | watches of all changes |
 //! | `replay` | the checker that repeats the history on a model, in the order of zxids |
+//! | `deletes` | the matching of deletes to txns, for `replay` |
 //! | `black_box` | the checker that uses requests, answers and times, but no zxids |
 //!
 //! `QUORATE_STORM_SECONDS` is the duration of each storm. The default is short enough for every commit.
@@ -20,6 +21,7 @@
 //! the timing of processes varies.
 
 mod black_box;
+mod deletes;
 mod journal;
 mod membership;
 mod nemesis;

@@ -16,6 +16,7 @@ use quorate_types::{
     Caller, ChangeKind, LocalOp, Op, Precondition, Reply, SessionId, SessionSecret, Update, WriteOp, Zxid,
 };
 
+use super::deletes;
 use super::journal::{Answer, Entry};
 use super::recording_client::{set_data, stat};
 use super::watchers::Txn;
@@ -37,8 +38,8 @@ struct Replay<'a> {
     acknowledged: BTreeMap<Zxid, &'a Entry>,
     /// Writes without an answer, by their unique data.
     in_doubt: HashMap<Bytes, &'a Entry>,
-    /// Deletes by their paths. Acknowledged deletes come first, in the order of the zxids in their answers.
-    deletes: HashMap<&'a str, Vec<&'a Entry>>,
+    /// Deletes, acknowledged or not, by their txns.
+    deletes: BTreeMap<Zxid, &'a Entry>,
     sessions: BTreeSet<SessionId>,
     counts: Replayed,
 }
@@ -48,7 +49,7 @@ struct Replay<'a> {
 /// # Panics
 /// If the history differs from the model.
 pub(super) fn replay(base: Model, entries: &[Entry], txns: &BTreeMap<u64, Txn>) -> (Model, Replayed) {
-    let mut replay = Replay::new(base, entries);
+    let mut replay = Replay::new(base, entries, txns);
     let mut reads: Vec<(Zxid, &Entry, &Reply)> = entries.iter().filter_map(answered_read).collect();
     reads.sort_by_key(|(zxid, ..)| *zxid);
     let mut reads = reads.into_iter().peekable();
@@ -59,39 +60,30 @@ pub(super) fn replay(base: Model, entries: &[Entry], txns: &BTreeMap<u64, Txn>) 
         replay.apply(Zxid(*zxid), events);
     }
     reads.for_each(|(seen, entry, reply)| replay.check_read(seen, entry, reply));
-    let missing = replay.deletes.values().flatten().filter(|entry| entry.txn_zxid().is_some());
-    if let Some(entry) = replay.acknowledged.values().chain(missing).next() {
+    if let Some(entry) = replay.acknowledged.values().next() {
         panic!("acknowledged, but not watched: {entry:?}");
     }
     (replay.model, replay.counts)
 }
 
 impl<'a> Replay<'a> {
-    fn new(model: Model, entries: &'a [Entry]) -> Replay<'a> {
+    fn new(model: Model, entries: &'a [Entry], txns: &'a BTreeMap<u64, Txn>) -> Replay<'a> {
         let mut replay = Replay {
             model,
             acknowledged: BTreeMap::new(),
             in_doubt: HashMap::new(),
-            deletes: HashMap::new(),
+            deletes: deletes::match_to_txns(entries, txns),
             sessions: BTreeSet::new(),
             counts: Replayed::default(),
         };
-        for entry in entries.iter().filter(|entry| entry.is_write()) {
-            let is_in_doubt = matches!(entry.answer, Answer::Unknown);
-            if let Some(path) = entry.deleted_path() {
-                if is_in_doubt || entry.txn_zxid().is_some() {
-                    replay.deletes.entry(path).or_default().push(entry);
-                }
-            } else if let Some(zxid) = entry.txn_zxid() {
+        for entry in entries.iter().filter(|entry| entry.is_write() && entry.deleted_path().is_none()) {
+            if let Some(zxid) = entry.txn_zxid() {
                 let other = replay.acknowledged.insert(zxid, entry);
                 assert!(other.is_none(), "two writes are acknowledged as {zxid}: {entry:?} and {other:?}");
-            } else if is_in_doubt {
+            } else if matches!(entry.answer, Answer::Unknown) {
                 let data = unique_data(&entry.op).unwrap_or_else(|| panic!("{:?} has no data", entry.op));
                 replay.in_doubt.insert(data, entry);
             }
-        }
-        for deletes in replay.deletes.values_mut() {
-            deletes.sort_by_key(|entry| entry.txn_zxid().unwrap_or(Zxid(u64::MAX)));
         }
         replay
     }
@@ -131,7 +123,7 @@ impl<'a> Replay<'a> {
             self.counts.recovered += 1;
             return (update_of(entry), entry.session);
         }
-        if let Some(entry) = self.take_delete(zxid, events) {
+        if let Some(entry) = self.deletes.remove(&zxid) {
             self.counts.recovered += u64::from(entry.txn_zxid().is_none());
             return (update_of(entry), entry.session);
         }
@@ -139,28 +131,6 @@ impl<'a> Replay<'a> {
         assert_ne!(owner, 0, "{zxid}: no remaining request explains {events:?}");
         self.counts.sessions_ended += 1;
         (Update::CloseSession, SessionId(owner))
-    }
-
-    /// Finds the delete that explains these events. Its answer has this or a later zxid, or is unknown, and its
-    /// precondition holds in the current state.
-    fn take_delete(&mut self, zxid: Zxid, events: &Txn) -> Option<&'a Entry> {
-        let [event] = events.as_slice() else { return None };
-        let current = self.model.znodes().get(&event.path)?.stat;
-        let deletes = self.deletes.get_mut(event.path.as_str())?;
-        let explains = |entry: &&Entry| {
-            let holds = match entry.op {
-                Op::Update(Update::Write(WriteOp::Delete { precondition: Precondition::Version(version), .. })) => {
-                    version == current.version
-                }
-                Op::Update(Update::Write(WriteOp::Delete { precondition: Precondition::Mzxid(mzxid), .. })) => {
-                    mzxid == current.mzxid
-                }
-                _ => true,
-            };
-            holds && entry.txn_zxid().is_none_or(|answered| answered >= zxid)
-        };
-        let index = deletes.iter().position(explains)?;
-        Some(deletes.remove(index))
     }
 
     /// Applies a write to the model, and compares the changes.

@@ -198,6 +198,41 @@ fn correct_history_is_accepted() {
     in_doubt.check();
 }
 
+/// A register is deleted at version 0, created again, and deleted at version 1 without a precondition.
+fn two_deletions() -> SampleHistory {
+    let mut history = SampleHistory::new();
+    let register = format!("{REGISTER}0");
+    history.write(create(&register, "r0".into()));
+    history.write(delete(&register, Precondition::Version(0)));
+    history.write(create(&register, "r1".into()));
+    history.write(set_data(&register, "r2".into(), Precondition::None));
+    history.write(delete(&register, Precondition::None));
+    history
+}
+
+#[test]
+fn delete_in_doubt_is_accepted_before_one_without_a_precondition() {
+    let mut history = two_deletions();
+    history.entries[1].answer = Answer::Unknown;
+    history.check();
+}
+
+#[test]
+#[should_panic(expected = "no remaining request explains")]
+fn deletion_without_a_request_is_found() {
+    let mut history = two_deletions();
+    history.entries.remove(1);
+    replay(history.base, &history.entries, &history.txns);
+}
+
+#[test]
+#[should_panic(expected = "not watched")]
+fn second_acknowledgment_of_one_deletion_is_found() {
+    let mut history = two_deletions();
+    history.entries.push(history.entries[4].clone());
+    replay(history.base, &history.entries, &history.txns);
+}
+
 #[test]
 #[should_panic(expected = "not watched")]
 fn lost_acknowledged_write_is_found() {
