@@ -11,7 +11,7 @@ from ensemble import Ensemble
 from fake_server import FakeServer
 from raw_server import RawServer
 
-from quorate_client import session, session_state
+from quorate_client import keep_alives, session, session_state
 from quorate_client.testing import Server, find_program
 
 pytest_plugins = ["quorate_client.pytest_plugin"]
@@ -41,7 +41,7 @@ def long_limits():
 def advance(monkeypatch):
     """Returns a function that advances the clock of sessions by some seconds."""
     now, steps = session_state.now, []
-    for module in (session, session_state):
+    for module in (keep_alives, session, session_state):
         monkeypatch.setattr(module, "now", lambda: now() + sum(steps))
     return steps.append
 

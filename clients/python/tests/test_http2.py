@@ -1,6 +1,8 @@
 """`GrpcConnection` with the package `h2` as its peer, which checks frames and windows. No I/O."""
 
+import math
 import random
+from types import SimpleNamespace
 
 import hpack
 import pytest
@@ -10,11 +12,12 @@ from h2.connection import H2Connection
 from h2.settings import SettingCodes
 
 from quorate_client import messages
-from quorate_client.transport import frames
+from quorate_client.transport import frames, grpc_stream, transfer_progress
 from quorate_client.transport.frames import NUMBER, ViolationError, encode
 from quorate_client.transport.grpc_connection import CONNECTION_WINDOW_BYTES, GrpcConnection
 from quorate_client.transport.grpc_stream import MESSAGE_BYTES_MAX, PREFIX, WINDOW_BYTES
 from quorate_client.transport.status import Code
+from quorate_client.transport.transfer_progress import TransferProgress
 
 RESPONSE = [(":status", "200"), ("content-type", "application/grpc")]
 OK = [("grpc-status", "0")]
@@ -28,7 +31,8 @@ class Pair:
     """A client, and a server that does what a test tells it."""
 
     def __init__(self):
-        self.client = GrpcConnection("http", "server:1", lambda: None)
+        self.transfers = TransferProgress()
+        self.client = GrpcConnection("http", "server:1", self.transfers, lambda: None)
         self.server = H2Connection(H2Configuration(client_side=False))
         self.server.initiate_connection()
         self.events = []
@@ -246,3 +250,63 @@ def test_violation_ends_the_connection(pair, data):
     pair.open()
     with pytest.raises(ViolationError):
         pair.client.receive(data)
+
+
+@pytest.fixture
+def is_progress(pair, monkeypatch):
+    """Returns a function that runs an action a second later, and returns whether that has moved a slow transfer."""
+    clock = SimpleNamespace(now=0)
+    for module in (grpc_stream, transfer_progress):
+        monkeypatch.setattr(module, "time", SimpleNamespace(monotonic=lambda: clock.now))
+
+    def run(action, *arguments):
+        clock.now += 1
+        action(*arguments)
+        pair.exchange()
+        return pair.transfers.silent_since(-math.inf) == clock.now
+
+    return run
+
+
+def test_only_a_slow_reply_is_progress(pair, is_progress):
+    stream = pair.open()
+    other = pair.open()
+    reply = framed(bytes(50_000))
+    assert not is_progress(pair.send, stream, reply)
+    assert not is_progress(pair.send, stream, reply[:3])
+    assert not is_progress(pair.send, other, framed(b"small"))
+    assert not is_progress(pair.server.ping, bytes(8))
+    assert is_progress(pair.send, stream, reply[3:20_000])
+    assert is_progress(pair.send, stream, reply[20_000:])
+    assert not is_progress(pair.send, stream, framed(b"small"))
+
+
+def test_part_of_a_frame_is_progress(pair, is_progress):
+    frame = encode(frames.DATA, 0, pair.open().id, framed(bytes(1_000)))
+    assert not is_progress(pair.client.receive, frame[:100])
+    assert is_progress(pair.client.receive, frame[100:200])
+    assert is_progress(pair.client.receive, frame[200:])
+    assert not is_progress(pair.client.receive, frame)
+
+
+def test_reply_that_has_waited_for_its_reader_is_no_progress(pair, is_progress):
+    stream = pair.open()
+    rest = pair.send(stream, 3 * framed(bytes(WINDOW_BYTES * 2 // 5)))
+    while stream.take() is not None:
+        assert not is_progress(pair.exchange)
+    pair.exchange()
+    assert not is_progress(pair.send, stream, rest)
+
+
+def test_window_is_progress_only_until_a_large_request_is_consumed(pair, is_progress):
+    stream = pair.open()
+    other = pair.open()
+    stream.send(bytes(100_000))
+    for _ in range(100):
+        other.send(bytes(1_000))
+    open_window = pair.server.increment_flow_control_window
+    assert not is_progress(open_window, 100_000, other.id)
+    assert not is_progress(open_window, 100_000)
+    assert is_progress(open_window, 60_000, stream.id)
+    assert is_progress(open_window, 60_000, stream.id)
+    assert not is_progress(open_window, 60_000, stream.id)

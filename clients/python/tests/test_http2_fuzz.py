@@ -12,6 +12,7 @@ from quorate_client.transport import frames
 from quorate_client.transport.frames import NUMBER, SETTING, FrameReader, ViolationError, encode
 from quorate_client.transport.grpc_connection import GrpcConnection
 from quorate_client.transport.grpc_stream import PREFIX
+from quorate_client.transport.transfer_progress import TransferProgress
 
 SEEDS = 3000 * int(os.environ.get("QUORATE_TEST_SCALE", "1"))
 EDGES = [0, 1, 2, 3, 5, 0x7F, 0x80, 0xFF]
@@ -70,7 +71,7 @@ def damage(response, numbers):
 
 def outcome(data, piece_bytes):
     """Returns the number of messages and the status of each stream; `None` if the client ends the connection."""
-    client = GrpcConnection("http", "server:1", lambda: None)
+    client = GrpcConnection("http", "server:1", TransferProgress(), lambda: None)
     streams = [client.open(messages.GET, (), lambda: None) for _ in range(4)]
     streams[0].send(bytes(100_000))
     output = client.take_output()

@@ -10,7 +10,7 @@ import pytest
 from fake_server import SESSION_HANDLERS, abort, hang, open_session, reply
 from waits import WAIT_MAX, eventually, strictly_within
 
-from quorate_client import Client, NoAuth, QuorateError, aio, credentials, messages, retry, session_state
+from quorate_client import Client, NoAuth, QuorateError, aio, credentials, keep_alives, messages, retry, session_state
 from quorate_client import session as session_module
 
 
@@ -144,7 +144,7 @@ def test_server_that_cannot_confirm_a_keep_alive_is_left_at_once(start_fake, in_
 
 def test_timeout_counts_from_the_sending_of_the_last_confirmed_keep_alive(start_fake, monkeypatch):
     clock, is_confirmed = [0.0], threading.Event()
-    for module in (session_state, session_module):
+    for module in (keep_alives, session_state, session_module):
         monkeypatch.setattr(module, "now", lambda: clock[0])
 
     def confirm_late(requests, context):
@@ -251,5 +251,5 @@ def test_strict_suspension_of_the_machine_is_noticed(start_fake, advance):
         states = session.states()
         assert next(states) == "CONNECTED"
         threading.Timer(0.1, advance, [session.timeout]).start()
-        with strictly_within(0.1 + session_module.RESUME_DELAY_MAX):
+        with strictly_within(0.1 + keep_alives.RESUME_DELAY_MAX):
             assert next(states) in ("LOST", "RECONNECTED")

@@ -82,7 +82,7 @@ class Context:
     @cached_property
     def stall_timeout(self) -> float:
         """Time without a reply after which a repeatable call is sent to another server. Replies to earlier calls on
-        its Channel restart this time."""
+        its Channel restart this time, and so do slow transfers on its connection."""
         # A client whose calls have no time limit also has to leave a stopped server.
         timeout = DEFAULT_TIMEOUT if self.timeout == math.inf else self.timeout
         return max(timeout / len(self.connections), STALL_TIMEOUT_MIN)
@@ -304,9 +304,8 @@ class Calls:
             if now < waits_until:
                 connection.send(call)
             while now < waits_until and not await context.runtime.wait_any(call, timeout=waits_until - now):
-                # A server that still answers earlier calls is only busy.
-                now, silent_since = time.monotonic(), max(started_at, connection.replied_at(call.kind))
-                waits_until = min(request.deadline, silent_since + patience)
+                now = time.monotonic()
+                waits_until = min(request.deadline, _silent_since(connection, call, started_at) + patience)
         finally:
             if not call.is_done:
                 connection.abandon(call)
@@ -314,11 +313,16 @@ class Calls:
             context.connections.record_reply(connection, is_looking=call.is_looking)
             return call.result()
         error = _error_of(call, has_stalled=waits_until < request.deadline)
-        limit = request.deadline - max(started_at, connection.replied_at(call.kind))
+        limit = request.deadline - _silent_since(connection, call, started_at)
         # A healthy server may need longer than a short limit.
         if not call.is_cut and (not isinstance(error, Timeout) or limit + STALL_TOLERANCE >= context.stall_timeout):
             context.connections.record_failure(connection, error)
         raise error
+
+
+def _silent_since(connection: Connection, call: Call, started_at: float) -> float:
+    """Returns the time from which the stall timeout counts. A server that still answers earlier calls is only busy."""
+    return connection.transfers.silent_since(max(started_at, connection.replied_at(call.kind)))
 
 
 def _error_of(call: Call, *, has_stalled: bool) -> QuorateError:

@@ -107,6 +107,7 @@ class Connections:
                 if isinstance(outcome := await race(self._runtime, addresses, self._dial), Connection):
                     connection, after = outcome, self._addresses.index(outcome.address) + 1
                     self._addresses = self._addresses[after:] + self._addresses[:after]
+                    self.watchdog.transfers = connection.transfers
                     break
                 failures.append(outcome)
         except OSError as error:

@@ -16,6 +16,7 @@ from quorate_client.errors import QuorateError
 from quorate_client.runtime import Runtime, Task
 from quorate_client.signals import Signal
 from quorate_client.transport.reactor import Reactor
+from quorate_client.transport.transfer_progress import TransferProgress
 
 GRACE = 5.0
 """Seconds for which an interruption is not reported. An election, or a move to another server, takes less."""
@@ -91,14 +92,18 @@ class Upkeep(Health):
         self._lock = threading.RLock()
         self._error: QuorateError | None = None  # the latest one since the last confirmation
         self._due = math.inf  # for the next confirmation
+        self._patience = 0.0  # the length of the wait that ends at `_due`
         self._has_warned = False
         self._failures = 0
         self._recovered_at = math.inf
         watchdog.add(self)
 
-    def expect(self, patience: float) -> None:
-        """A confirmation is due within this time."""
-        self._due = min(self._due, time.monotonic() + patience)
+    def expect(self, patience: float, *, elapsed: float = 0) -> None:
+        """A confirmation is due within this time, of which `elapsed` has passed."""
+        due = time.monotonic() + patience - elapsed
+        if due < self._due:
+            self._due = due
+            self._patience = patience
 
     @property
     def wants_local_state(self) -> bool:
@@ -172,13 +177,16 @@ class Upkeep(Health):
                 raise stale.error
             await self._runtime.wait_any(changed, work, timeout=None if timeout is None else remaining)
 
-    def check(self) -> None:
+    def check(self, transfers: TransferProgress) -> None:
         """Reports a confirmation that is overdue."""
         # A signal handler may have interrupted the owner of the lock, and wait for this thread.
         if self._due > time.monotonic() or not self._lock.acquire(blocking=False):
             return
         try:
-            if self._due <= time.monotonic() and self._subject and not (self._has_warned or self._has_ended):
+            due = self._due
+            if self._error is None:  # after a failure, the consumer is behind however slow the link is
+                due = transfers.silent_since(due - self._patience) + self._patience
+            if due <= time.monotonic() and self._subject and not (self._has_warned or self._has_ended):
                 self._has_warned, error = True, self._error or _unconfirmed()
                 self._publish(error)
                 log.warning("%s is not current, trying again error=%s", self._subject, error)
@@ -195,6 +203,8 @@ class Watchdog:
     """Checks the consumers of a client with one timer, in the thread of its reactor."""
 
     def __init__(self, reactor: Reactor) -> None:
+        self.transfers = TransferProgress()
+        """Of the client's latest connection."""
         self._reactor = reactor
         self._watched: WeakSet[Upkeep] = WeakSet()
 
@@ -210,7 +220,7 @@ class Watchdog:
         if self._watched:
             self._reactor.set_timer(self._check, CHECK_INTERVAL)
         for upkeep in self._watched:
-            upkeep.check()
+            upkeep.check(self.transfers)
 
 
 def _unconfirmed() -> QuorateError:

@@ -12,9 +12,10 @@ from typing import Any, TypeVar
 
 from quorate_client import messages, retry
 from quorate_client.calls import CLOSE_TIMEOUT, Calls, Context
-from quorate_client.errors import QuorateError, Reason, SessionExpired
+from quorate_client.errors import QuorateError, SessionExpired
 from quorate_client.future import Future
-from quorate_client.messages import Message, enum_name
+from quorate_client.keep_alives import RESUME_DELAY_MAX, KeepAlives
+from quorate_client.messages import Message
 from quorate_client.recipes.election import work_until_lost
 from quorate_client.recipes.lock import Contender, Lock, acquire
 from quorate_client.recipes.reader import Reader
@@ -25,17 +26,6 @@ from quorate_client.session_state import SessionState, State, now
 from quorate_client.signals import Signal
 from quorate_client.stream import GoneAwayError, Stream
 from quorate_client.znodes import Znodes
-
-RESUME_DELAY_MAX = 0.5
-"""Maximum time in seconds after which a session notices that the machine was suspended: timers stop meanwhile."""
-
-FINAL_STATES: dict[str, tuple[Reason, str]] = {
-    "expired": ("SESSION_EXPIRED", "the session has expired: open another one"),
-    # Servers other than the leader can report an expired session as closed.
-    "closed": ("SESSION_EXPIRED", "the session has ended: open another one"),
-    "moved": ("SESSION_MOVED", "another client has taken over the session"),
-}
-"""Errors for the final states of a session."""
 
 T = TypeVar("T")
 
@@ -65,27 +55,12 @@ async def _confirm(context: Context, credential: Message, interval: float, deadl
     async def attempt(wait: float) -> float:
         stream = await Stream.open(context, messages.KEEP_ALIVE, deadline - time.monotonic(), wait=wait)
         try:
-            return await _keep_alive(stream, credential, interval)
+            return await KeepAlives(stream, credential, interval).next_reply()
         finally:
             stream.close()
 
     attempts = Attempts(is_write=False, is_repeatable=True, fail_fast=context.fail_fast)
     return await context.repeat(attempts, deadline, attempt)
-
-
-async def _keep_alive(stream: Stream, credential: Message, interval: float) -> float:
-    """Sends a keep-alive, and waits for the reply. Returns the time at which the keep-alive was sent."""
-    sent_at = now()
-    stream.send(messages.KEEP_ALIVE.request(session=credential, token=stream.newer_token()))
-    _ensure_alive(await stream.receive_within(interval))
-    return sent_at
-
-
-def _ensure_alive(reply: Message) -> None:
-    """Raises the reason if the session has ended. A state that this client does not know is not an end."""
-    final = FINAL_STATES.get(enum_name(reply, "state"))
-    if final is not None:
-        raise QuorateError(*final)
 
 
 def _credential(opened: Message) -> Message:
@@ -238,11 +213,13 @@ class Session(Znodes):
                     wait = backoff.random_wait(failures)
                     failures += 1
                     stream = await Stream.open(context, messages.KEEP_ALIVE, wait + interval, wait=wait)
+                    keep_alives = KeepAlives(stream, self._credential, interval)
                     try:
                         while self._state.end is None:
-                            sent_at = await _keep_alive(stream, self._credential, interval)
+                            sent_at = await keep_alives.next_reply()
                             failures = 0
-                            await self._on_reply(stream, sent_at, interval)
+                            self._state.on_reply(sent_at)
+                            self._changed.notify()
                     finally:
                         stream.close()
                 except QuorateError as error:
@@ -257,16 +234,6 @@ class Session(Znodes):
         finally:
             self._roll_call.stop()
             self._end(QuorateError("CLOSED", "the session is not kept alive any more: open another one"))
-
-    async def _on_reply(self, stream: Stream, sent_at: float, interval: float) -> None:
-        """Records the reply to a keep-alive, and returns when it is time for the next one."""
-        self._state.on_reply(sent_at)
-        self._changed.notify()
-        while (remaining := sent_at + interval - now()) > 0:
-            # Another message arrives only when the session ends.
-            message = await stream.receive(min(remaining, RESUME_DELAY_MAX))
-            if message is not None:
-                _ensure_alive(message)
 
     def _end(self, error: QuorateError) -> None:
         self._state.end = self._state.end or error

@@ -37,8 +37,13 @@ class Stream:
 
     @property
     def silence(self) -> float:
-        """Time in seconds since a caller began to wait for the next message, even if that caller was cancelled."""
-        return 0 if self._message is None else time.monotonic() - self._awaited_since
+        """Time in seconds for which the server is silent since a caller began to wait for the next message, even if
+        that caller was cancelled."""
+        return 0 if self._message is None else time.monotonic() - self.silent_since(self._awaited_since)
+
+    def silent_since(self, began: float) -> float:
+        """Returns the time from which the server counts as silent, for a wait that has begun at `began`."""
+        return self._connection.transfers.silent_since(began)
 
     @classmethod
     async def open(
@@ -74,17 +79,29 @@ class Stream:
             raise await self.fail(kind("CONNECTION_LOST", "the client has left the server"))
         return None
 
-    async def receive_within(self, timeout: float, deadline: float = math.inf) -> Message:
-        """Returns the next message. If none arrives before the timeout, leaves the server. An earlier deadline only
-        ends the wait."""
-        remaining = deadline - time.monotonic()
-        message = await self.receive(min(timeout, remaining))
-        if message is None and remaining < timeout:
+    async def receive_unless_silent(self, timeout: float, *interrupts: Future[None]) -> Message | None:
+        """As `receive`, but the timeout limits `silence`."""
+        while True:
+            message = await self.receive(timeout - self.silence, *interrupts)
+            if message is not None or self.silence >= timeout or any(future.is_done for future in interrupts):
+                return message
+
+    async def receive_within(self, timeout: float, deadline: float = math.inf, *, wait: float = 0) -> Message:
+        """Returns the next message, which is due after `wait` seconds. If the server is then silent for the timeout,
+        leaves it. An earlier deadline only ends the wait."""
+        due = time.monotonic() + wait
+        stalls_at = due + timeout
+        while True:
+            message = await self.receive(min(stalls_at, deadline) - time.monotonic())
+            if message is not None:
+                return message
+            stalls_at = self.silent_since(due) + timeout
+            if time.monotonic() >= min(stalls_at, deadline):
+                break
+        if deadline < stalls_at:
             error = QuorateError("TIMEOUT", "no reply before the deadline")
-            raise error if remaining + STALL_TOLERANCE < timeout else await self.fail(error)
-        if message is None:
-            raise await self.fail(QuorateError("CONNECTION_LOST", "the server stopped replying"))
-        return message
+            raise error if deadline + STALL_TOLERANCE < stalls_at else await self.fail(error)
+        raise await self.fail(QuorateError("CONNECTION_LOST", "the server stopped replying"))
 
     def newer_token(self) -> str | None:
         """Returns the newest token if the stream has not sent it yet: streams end when their last token expires."""

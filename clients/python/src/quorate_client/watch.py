@@ -23,7 +23,7 @@ SILENCE_MAX = 30.0
 """Time without a message after which the watch leaves the server, in seconds: servers send one every 10 s."""
 
 PATIENCE = 22.0
-"""Seconds without a message after which the watch is stale. A large event on a thin link may still arrive later."""
+"""Seconds without a message after which the watch is stale: two of the server's reports are missing."""
 
 log = logging.getLogger("quorate_client")
 
@@ -67,6 +67,7 @@ class Watch(Resource):
 
     async def __anext__(self) -> Event:
         self._calls.context.runtime.ensure_same_process()
+        await self._calls.context.runtime.let_others_run()
         while True:
             with suppress(IndexError):  # other readers and `close` can empty the queue at any time
                 return self._events.popleft()
@@ -120,7 +121,10 @@ class Watch(Resource):
         if self._is_closed:
             raise QuorateError("CLOSED", "the watch is closed")
         silence = waiting.silence if (waiting := self._stream) else 0
-        self._upkeep.expect(max(PATIENCE - silence, CHECK_INTERVAL) if self._upkeep.has_worked else START_PATIENCE)
+        if self._upkeep.has_worked:
+            self._upkeep.expect(PATIENCE, elapsed=min(silence, PATIENCE - CHECK_INTERVAL))
+        else:
+            self._upkeep.expect(START_PATIENCE)
         try:
             stream = self._stream
             if stream is None:
@@ -131,7 +135,7 @@ class Watch(Resource):
             token = stream.newer_token()
             if token is not None:
                 stream.send(WATCH.request(token=token))
-            message = await stream.receive(SILENCE_MAX - stream.silence, closed)
+            message = await stream.receive_unless_silent(SILENCE_MAX, closed)
             if message is not None:
                 await self._process(message)
             elif not closed.is_done:

@@ -201,6 +201,7 @@ class Znodes(Resource):
             while True:
                 for node in message.nodes:
                     yield tree_node(node)
+                    await context.runtime.let_others_run()
                 message = await stream.receive_within(context.stall_timeout)
         except EndOfStreamError:
             return

@@ -87,7 +87,7 @@ async def _follow(context: Context, path: str, upkeep: Upkeep) -> AsyncGenerator
                             last = leader
                             yield leader
                         upkeep.expect(PATIENCE)
-                        message = await stream.receive(SILENCE_MAX)
+                        message = await stream.receive_unless_silent(SILENCE_MAX)
             except QuorateError as error:
                 fails_fast = context.fail_fast and error.reason == "UNREACHABLE"
                 await upkeep.recover(error, can_start=error.is_retryable and not fails_fast)

@@ -10,11 +10,13 @@ from quorate_client.messages import Message, Method
 from quorate_client.stream import Stream
 
 
-async def first_reply(stream: Stream, request: Message, patience: float, deadline: float = math.inf) -> Message:
-    """Sends the only request of a stream. Leaves the server if it does not reply within `patience` seconds."""
+async def first_reply(
+    stream: Stream, request: Message, patience: float, deadline: float = math.inf, *, wait: float = 0
+) -> Message:
+    """Sends the only request of a stream. Leaves the server if it is silent for `patience` seconds after `wait`."""
     stream.send(request, is_last=True)
     try:
-        return await stream.receive_within(patience, deadline)
+        return await stream.receive_within(patience, deadline, wait=wait)
     except QuorateError as error:
         if error.reason != "UNIMPLEMENTED" or "HTTP API" in error.message:
             raise
@@ -26,6 +28,6 @@ async def call(context: Context, method: Method, request: Message, wait: float =
     """Sends a request once. `wait` is the time in seconds for which it asks the server to wait."""
     stream = await Stream.open(context, method, context.timeout)
     try:
-        return await first_reply(stream, request, wait + context.stall_timeout)
+        return await first_reply(stream, request, context.stall_timeout, wait=wait)
     finally:
         stream.close()

@@ -53,6 +53,10 @@ class Runtime(ABC):
         """Waits until one of the futures is done. Returns whether one is. Without futures, waits for the timeout."""
 
     @abstractmethod
+    async def let_others_run(self) -> None:
+        """For iterators that can return many items without a wait. Their reader must not starve the keep-alives."""
+
+    @abstractmethod
     def blocked_thread(self) -> int | None:
         """Identifies the thread that a wait of the caller blocks, if any. Only a signal handler can call from there."""
 

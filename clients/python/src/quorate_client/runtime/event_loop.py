@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Coroutine
 from contextlib import suppress
 from typing import Any, TypeVar
@@ -12,6 +13,9 @@ from quorate_client.runtime import Runtime, Task
 
 T = TypeVar("T")
 
+TIME_SLICE = 0.01
+"""Seconds after which an iterator suspends its reader. Doing so for each item would slow a fast reader down."""
+
 
 class EventLoop(Runtime):
     """Uses the running event loop, so a client can outlive one. Its background work ends with the loop."""
@@ -19,6 +23,7 @@ class EventLoop(Runtime):
     def __init__(self) -> None:
         super().__init__()
         self._tasks: set[asyncio.Task[Any]] = set()  # the event loop itself keeps only weak references
+        self._slice_ends_at = 0.0
 
     def spawn(self, work: Coroutine[Any, Any, T], *, is_brief: bool = False) -> Task[T]:
         task = asyncio.get_running_loop().create_task(work)
@@ -53,6 +58,11 @@ class EventLoop(Runtime):
             if timer is not None:
                 timer.cancel()
         return self._is_any_done(futures)
+
+    async def let_others_run(self) -> None:
+        if time.monotonic() >= self._slice_ends_at:
+            await asyncio.sleep(0)
+            self._slice_ends_at = time.monotonic() + TIME_SLICE
 
     def blocked_thread(self) -> None:
         return None

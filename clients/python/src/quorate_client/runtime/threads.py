@@ -65,6 +65,9 @@ class Threads(Runtime):
                 future.waiters.discard(wake)
         return self._is_any_done(futures)
 
+    async def let_others_run(self) -> None:
+        """Threads are preempted."""
+
     def blocked_thread(self) -> int:
         return threading.get_ident()
 

@@ -13,6 +13,7 @@ from quorate_client.transport.link import Link
 from quorate_client.transport.reactor import Reactor
 from quorate_client.transport.route import Route
 from quorate_client.transport.rpc import Rpc
+from quorate_client.transport.transfer_progress import TransferProgress
 
 STREAMS_MAX = 64
 """Maximum number of long-lived streams on one link. Servers and proxies allow at least 100."""
@@ -30,6 +31,8 @@ class Connection:
         self.has_gone_away = False
         """Whether the connection took no more streams before the client left it."""
         self.looking_since: float | None = None
+        self.transfers = TransferProgress()
+        """Of all links, because they share the way to the server."""
         self._reactor = reactor
         self._route = route
         self._observed = observed
@@ -61,7 +64,8 @@ class Connection:
         self._reactor.submit(self._drain)
 
     def _connect(self) -> None:
-        link, fallback = Link(self._reactor, self._route, self._on_drain), Fallback()
+        link = Link(self._reactor, self._route, self.transfers, self._on_drain)
+        fallback = Fallback()
         self._links[link] = set()
         self._lanes = {kind: Lane(self._reactor, link, fallback, self._observed) for kind in get_args(Kind)}
 
@@ -87,7 +91,7 @@ class Connection:
         for link, streams in self._links.items():
             if len(streams) < STREAMS_MAX:
                 return link
-        link = Link(self._reactor, self._route)
+        link = Link(self._reactor, self._route, self.transfers)
         self._links[link] = set()
         return link
 

@@ -67,6 +67,14 @@ class FrameReader:
         self._rest = b""
         self._headers: Frame | None = None  # while CONTINUATION frames follow
 
+    @property
+    def partial_data_stream(self) -> int | None:
+        """The id of the stream whose `DATA` frame has arrived in part."""
+        if len(self._rest) <= HEAD.size:
+            return None
+        size_and_kind, _, stream_id = HEAD.unpack_from(self._rest)
+        return stream_id & NUMBER_MAX if size_and_kind & 0xFF == DATA else None
+
     def read(self, data: bytes) -> list[Frame]:
         """Returns the frames that these bytes complete. Raises `ViolationError`."""
         data, start, frames = self._rest + data, 0, []

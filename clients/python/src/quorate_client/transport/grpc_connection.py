@@ -13,6 +13,7 @@ from quorate_client.transport import frames
 from quorate_client.transport.frames import NUMBER, NUMBER_MAX, SETTING, FrameReader, ViolationError
 from quorate_client.transport.grpc_stream import WINDOW_BYTES, GrpcStream
 from quorate_client.transport.status import Status
+from quorate_client.transport.transfer_progress import TransferProgress
 from quorate_client.version import VERSION
 
 CONNECTION_WINDOW_BYTES = 16 * 1024 * 1024
@@ -31,13 +32,14 @@ GRPC_HEADERS = ("te", "trailers"), ("content-type", "application/grpc"), ("user-
 
 
 class GrpcConnection:
-    def __init__(self, scheme: str, authority: str, on_output: Callable[[], None]) -> None:
+    def __init__(self, scheme: str, authority: str, transfers: TransferProgress, on_output: Callable[[], None]) -> None:
         """`on_output` is called when `take_output` may have bytes, or `refusal` is set."""
         self.refusal: Status | None = None
         """The status of new streams, if the connection takes no more."""
         self.has_greeted = False
         """Whether the peer has shown that it speaks HTTP/2."""
         self._target = (":method", "POST"), (":scheme", scheme), (":authority", authority)
+        self._transfers = transfers
         self._on_output = on_output
         self._queued: dict[GrpcStream, None] = {}  # without an id: the peer limits the number of streams
         self._started: dict[int, GrpcStream] = {}
@@ -64,7 +66,7 @@ class GrpcConnection:
     def open(self, method: Method, metadata: Metadata, on_change: Callable[[], None]) -> GrpcStream:
         headers: list[tuple[Any, Any]] = [*self._target, (":path", method.path), *GRPC_HEADERS]
         headers += [hpack.NeverIndexedHeaderTuple(*header) for header in metadata]  # tokens are secret
-        stream = GrpcStream(method, headers, on_change, self._on_stream_output)
+        stream = GrpcStream(method, headers, self._transfers, on_change, self._on_stream_output)
         if self.refusal is None:
             self._queued[stream] = None
             self._on_output()
@@ -101,6 +103,9 @@ class GrpcConnection:
             raise ViolationError("a frame has the wrong size") from None
         except hpack.HPACKError:
             raise ViolationError("headers cannot be decoded") from None
+        partial_id = self._reader.partial_data_stream
+        if data and partial_id is not None and partial_id in self._started:
+            self._started[partial_id].on_partial_frame()
         if self.may_have_output:
             self._on_output()
 
@@ -137,7 +142,7 @@ class GrpcConnection:
             stream.needs_reset = False
             stream.end(Status.of_reset(*NUMBER.unpack(payload)))
         elif kind == frames.WINDOW_UPDATE and stream is not None:
-            stream.send_window += NUMBER.unpack(payload)[0] & NUMBER_MAX
+            stream.on_window_update(NUMBER.unpack(payload)[0] & NUMBER_MAX)
 
     def _on_connection_frame(self, kind: int, flags: int, payload: bytes) -> None:
         if kind == frames.SETTINGS and not flags & frames.ACK:

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import struct
+import time
 from collections.abc import Callable
 
 from google.protobuf.message import DecodeError
 
 from quorate_client.messages import Message, Method
 from quorate_client.transport.status import Code, Status
+from quorate_client.transport.transfer_progress import LARGE_BYTES, TransferProgress
 
 MESSAGE_BYTES_MAX = 64 * 1024 * 1024
 """Maximum size of a received message, as in all libraries."""
@@ -30,6 +32,7 @@ class GrpcStream:
         self,
         method: Method,
         headers: list[tuple[str, str]],
+        transfers: TransferProgress,
         on_change: Callable[[], None],
         on_output: Callable[[GrpcStream], None],
     ) -> None:
@@ -51,7 +54,12 @@ class GrpcStream:
         self._is_ending = False
         self._has_response = False
         self._received = bytearray()
+        self._complete_bytes = 0  # of the whole messages at the beginning of `_received`
         self._receive_window = WINDOW_BYTES
+        self._transfers = transfers
+        self._download_began: float | None = None  # of the message that has arrived in part
+        self._upload_began = 0.0  # of the latest large request
+        self._upload_bytes = 0  # of large requests, for which the server has not opened the window again
         self._on_change = on_change
         self._on_output = on_output
 
@@ -69,6 +77,9 @@ class GrpcStream:
             self.unsent += PREFIX.pack(0, len(encoded))
             self.unsent += encoded
             self._is_ending = is_last
+            if len(encoded) > LARGE_BYTES:
+                self._upload_began = time.monotonic()
+                self._upload_bytes += len(encoded)
             self._on_output(self)
 
     def take(self) -> Message | None:
@@ -81,6 +92,9 @@ class GrpcStream:
             elif len(received) >= (end := PREFIX.size + size):
                 encoded = bytes(received[PREFIX.size : end])
                 del received[:end]
+                self._complete_bytes -= end
+                if self._receive_window == 0:
+                    self._download_began = None  # the rest has waited for the reader, not for the link
                 try:
                     return self._method.decode(encoded)
                 except DecodeError:
@@ -94,6 +108,7 @@ class GrpcStream:
 
     def cancel(self) -> None:
         self._received.clear()
+        self._complete_bytes = 0
         self.end(Status(Code.CANCELLED, "the stream is closed"))
 
     def reject(self, violation: str) -> None:
@@ -118,9 +133,24 @@ class GrpcStream:
         if self.status is None:
             self._received += data
             self._receive_window -= window_bytes
+            if data:
+                self._follow_download()
             if self._receive_window < 0 or not self._has_response:
                 self.reject("the server sends data beyond its window, or before its headers")
             self._on_change()
+
+    def on_partial_frame(self) -> None:
+        """Processes bytes of a `DATA` frame whose end is missing. On a slow link, even one frame takes long."""
+        if self._download_began is None:
+            self._download_began = time.monotonic()
+        else:
+            self._transfers.record_if_slow(self._download_began)
+
+    def on_window_update(self, increment: int) -> None:
+        self.send_window += increment
+        if self._upload_bytes > 0:
+            self._transfers.record_if_slow(self._upload_began)
+            self._upload_bytes = max(self._upload_bytes - increment, 0)
 
     def take_credit(self) -> int:
         credit, self.credit = self.credit, 0
@@ -143,6 +173,21 @@ class GrpcStream:
             self._on_output(self)
             self._on_change()
             self._on_change = _ignore  # without this cycle of references, the user is freed at once
+
+    def _follow_download(self) -> None:
+        """Records the progress of the message that new bytes continue, and the time at which the next one begins."""
+        if self._download_began is not None:
+            self._transfers.record_if_slow(self._download_began)
+        received = self._received
+        while len(received) >= self._complete_bytes + PREFIX.size:
+            _, size = PREFIX.unpack_from(received, self._complete_bytes)
+            end = self._complete_bytes + PREFIX.size + size
+            if len(received) < end:
+                break
+            self._complete_bytes = end
+            self._download_began = None
+        if self._download_began is None and len(received) > self._complete_bytes:
+            self._download_began = time.monotonic()
 
 
 def _ignore() -> None:

@@ -119,6 +119,10 @@ class Lane:
         if channel is None:
             return
         if not channel.is_confirmed:
+            patience = self._link.transfers.silent_since(channel.used_at) + PROBE_TIMEOUT - time.monotonic()
+            if patience > 0:
+                self._reactor.set_timer(self._on_timer, patience)
+                return
             channel.is_overdue = True  # the stream stays open for a late reply
             self._fallback.activate("the probe has no reply")
         remaining = channel.used_at + IDLE_MAX - time.monotonic()

@@ -16,6 +16,7 @@ from quorate_client.transport.grpc_stream import GrpcStream
 from quorate_client.transport.reactor import Action, Reactor, start_thread
 from quorate_client.transport.route import Route
 from quorate_client.transport.tls import explain
+from quorate_client.transport.transfer_progress import TransferProgress
 
 READ_BYTES_MAX = 64 * 1024
 """Bytes of one read. This is more than a TLS record, so no decrypted bytes wait while the socket seems empty."""
@@ -30,11 +31,14 @@ WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 class Link:
     """Connects in the background. Streams can be opened at once: they fail if the link does."""
 
-    def __init__(self, reactor: Reactor, route: Route, on_drain: Callable[[], None] | None = None) -> None:
+    def __init__(
+        self, reactor: Reactor, route: Route, transfers: TransferProgress, on_drain: Callable[[], None] | None = None
+    ) -> None:
         """`on_drain` is called once, when the link takes no more streams."""
+        self.transfers = transfers
         self._reactor = reactor
         self._on_drain = on_drain
-        self._grpc = GrpcConnection(route.scheme, route.authority, partial(reactor.defer, self._flush))
+        self._grpc = GrpcConnection(route.scheme, route.authority, transfers, partial(reactor.defer, self._flush))
         self._unsent = bytearray()
         self._events = 0  # that the reactor waits for; 0 unless connected
         self._lock = threading.Lock()  # between `close` and the thread that connects

@@ -1,0 +1,72 @@
+"""`KeepAlives`: the keep-alives of a session on one stream, and their replies."""
+
+from __future__ import annotations
+
+import math
+import time
+from collections import deque
+
+from quorate_client.errors import QuorateError, Reason
+from quorate_client.messages import KEEP_ALIVE, Message, enum_name
+from quorate_client.session_state import now
+from quorate_client.stream import Stream
+
+RESUME_DELAY_MAX = 0.5
+"""Maximum time in seconds after which a session notices that the machine was suspended: timers stop meanwhile."""
+
+FINAL_STATES: dict[str, tuple[Reason, str]] = {
+    "expired": ("SESSION_EXPIRED", "the session has expired: open another one"),
+    # Servers other than the leader can report an expired session as closed.
+    "closed": ("SESSION_EXPIRED", "the session has ended: open another one"),
+    "moved": ("SESSION_MOVED", "another client has taken over the session"),
+}
+"""Errors for the final states of a session."""
+
+
+class KeepAlives:
+    """Sends one in each interval, also while replies wait behind a slow transfer: the session would expire without."""
+
+    def __init__(self, stream: Stream, credential: Message, interval: float) -> None:
+        """`interval` is also the time for which the server may be silent while it owes a reply."""
+        self._stream = stream
+        self._credential = credential
+        self._interval = interval
+        self._next_at = -math.inf  # by the clock of sessions
+        self._unanswered: deque[float] = deque()  # when each was sent, by the clock of sessions
+        self._awaited_since = 0.0  # of the next reply
+
+    async def next_reply(self) -> float:
+        """Sends keep-alives until one has its reply. Returns the time at which that keep-alive was sent."""
+        while True:
+            if now() >= self._next_at:
+                self._send()
+            timeout = min(self._next_at - now(), self._time_to_stall(), RESUME_DELAY_MAX)
+            # The stream reports the end of the session even without a request.
+            reply = await self._stream.receive(timeout)
+            if reply is not None:
+                _ensure_alive(reply)
+                if self._unanswered:
+                    self._awaited_since = time.monotonic()
+                    return self._unanswered.popleft()
+            elif self._time_to_stall() <= 0:
+                raise await self._stream.fail(QuorateError("CONNECTION_LOST", "the server stopped replying"))
+
+    def _send(self) -> None:
+        if not self._unanswered:
+            self._awaited_since = time.monotonic()
+        sent_at = now()
+        self._unanswered.append(sent_at)
+        self._next_at = sent_at + self._interval
+        self._stream.send(KEEP_ALIVE.request(session=self._credential, token=self._stream.newer_token()))
+
+    def _time_to_stall(self) -> float:
+        if not self._unanswered:
+            return math.inf
+        return self._stream.silent_since(self._awaited_since) + self._interval - time.monotonic()
+
+
+def _ensure_alive(reply: Message) -> None:
+    """Raises the reason if the session has ended. A state that this client does not know is not an end."""
+    final = FINAL_STATES.get(enum_name(reply, "state"))
+    if final is not None:
+        raise QuorateError(*final)
