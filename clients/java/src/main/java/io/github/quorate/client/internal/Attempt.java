@@ -2,6 +2,7 @@ package io.github.quorate.client.internal;
 
 import com.google.protobuf.Message;
 import io.github.quorate.client.Reason;
+import io.github.quorate.client.internal.http2.TransferProgress;
 import io.github.quorate.client.internal.proto.CommonProto.ReplyHeader;
 import io.github.quorate.client.internal.proto.SessionProto.ChannelOperation;
 import io.github.quorate.client.internal.proto.SessionProto.ChannelReply;
@@ -27,14 +28,18 @@ final class Attempt<Q extends Message, R> extends CompletableFuture<List<R>> {
    */
   private static final long STALL_TOLERANCE_NANOS = Duration.ofMillis(100).toNanos();
 
+  /** A poll that slow transfers prolong ends this long before the deadline, so that it succeeds. */
+  private static final Duration POLL_MARGIN = Duration.ofSeconds(1);
+
   private final Rpc<Q, R> rpc;
   private final Q request;
   private final long deadline;
   private final long stallNanos;
+  private final TransferProgress transfers;
   private final boolean isRepeatable;
 
   /** Time of the last response; at first, of the start. In a long poll, the end of the wait. */
-  private volatile long silentSince = System.nanoTime();
+  private volatile long awaitedSince = System.nanoTime();
 
   private volatile boolean isSent;
   private volatile @Nullable Token token;
@@ -46,11 +51,18 @@ final class Attempt<Q extends Message, R> extends CompletableFuture<List<R>> {
    * @param isRepeatable whether the attempt ends after the stall timeout, so that another can
    *     follow
    */
-  Attempt(Rpc<Q, R> rpc, Q request, long deadline, Duration stallTimeout, boolean isRepeatable) {
+  Attempt(
+      Rpc<Q, R> rpc,
+      Q request,
+      long deadline,
+      Duration stallTimeout,
+      TransferProgress transfers,
+      boolean isRepeatable) {
     this.rpc = rpc;
     this.request = request;
     this.deadline = deadline;
     this.stallNanos = stallTimeout.toNanos();
+    this.transfers = transfers;
     this.isRepeatable = isRepeatable;
   }
 
@@ -104,8 +116,8 @@ final class Attempt<Q extends Message, R> extends CompletableFuture<List<R>> {
 
   /** Handles a response on the call's stream: the stall timeout starts again at that time. */
   void onResponse(long time) {
-    if (time - silentSince > 0) {
-      silentSince = time;
+    if (time - awaitedSince > 0) {
+      awaitedSince = time;
     }
   }
 
@@ -127,26 +139,43 @@ final class Attempt<Q extends Message, R> extends CompletableFuture<List<R>> {
     if (isAwaited.test(state)) {
       complete(List.of(state));
     } else {
-      onResponse(System.nanoTime() + own.time().toNanos());
-      delays.runUnlessDone(this, own.time(), () -> complete(List.of(state)));
+      endPollAfter(own.time(), state, System.nanoTime(), own.time(), delays);
     }
+  }
+
+  /** Ends a poll with its last state, unless the next one may wait behind a slow transfer. */
+  private void endPollAfter(Duration delay, R state, long began, Duration wait, Delays delays) {
+    onResponse(System.nanoTime() + delay.toNanos());
+    delays.runUnlessDone(
+        this,
+        delay,
+        () -> {
+          long untilSilence = transfers.timeToStall(began, wait).toNanos();
+          long nanos = Math.min(untilSilence, remaining().minus(POLL_MARGIN).toNanos());
+          if (nanos > 0) {
+            endPollAfter(Duration.ofNanos(nanos), state, began, wait, delays);
+          } else {
+            complete(List.of(state));
+          }
+        });
   }
 
   /** Whether the server has been silent for the stall timeout. */
   boolean hasStalled() {
-    return System.nanoTime() - silentSince + STALL_TOLERANCE_NANOS >= stallNanos;
+    return System.nanoTime() - transfers.silentSince(awaitedSince) + STALL_TOLERANCE_NANOS
+        >= stallNanos;
   }
 
-  /** Returns the time for {@link #expire}, unless a response arrives before. */
+  /** Returns the time for {@link #expire}, unless a response or a slow transfer moves it. */
   long expiresAt() {
-    long stallsAt = silentSince + stallNanos;
+    long stallsAt = transfers.silentSince(awaitedSince) + stallNanos;
     return isRepeatable && stallsAt - deadline < 0 ? stallsAt : deadline;
   }
 
   /** Ends the attempt for lack of a reply. */
   void expire() {
     fail(
-        expiresAt() == deadline
+        deadline - System.nanoTime() <= 0
             ? AttemptFailure.timeout()
             : AttemptFailure.of(Reason.CONNECTION_LOST, "the server stopped replying"));
   }

@@ -342,7 +342,7 @@ final class ChannelLane {
   }
 
   private long probeDeadline() {
-    return sentAt + times.probeTimeout().toNanos();
+    return connection.transfers().silentSince(sentAt) + times.probeTimeout().toNanos();
   }
 
   private long idleDeadline() {

@@ -3,6 +3,7 @@ package io.github.quorate.client.internal;
 import com.google.protobuf.Message;
 import io.github.quorate.client.Reason;
 import io.github.quorate.client.internal.http2.Http2Connection;
+import io.github.quorate.client.internal.http2.TransferProgress;
 import io.github.quorate.client.internal.proto.CommonProto.ReplyHeader;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -56,6 +57,10 @@ final class Connection {
 
   Http2Connection channel() {
     return channel;
+  }
+
+  TransferProgress transfers() {
+    return channel.transfers();
   }
 
   /** Sends a call, and completes it. The client has to have its first token. */

@@ -152,7 +152,8 @@ final class RetryingCall<Q extends Message, R, T> extends CompletableFuture<T> {
     if (wasInDoubt && message.getSerializedSize() > PendingCalls.SHARED_BYTES_MAX) {
       stallTimeout = stallTimeout.multipliedBy(LARGE_WRITE_PATIENCE);
     }
-    var attempt = new Attempt<>(rpc, message, deadline, stallTimeout, isRepeatable());
+    var attempt =
+        new Attempt<>(rpc, message, deadline, stallTimeout, connection.transfers(), isRepeatable());
     if (poll != null) {
       attempt.setPoll(poll);
     }

@@ -8,6 +8,8 @@ import io.github.quorate.client.internal.proto.CommonProto.SessionCredential;
 import io.github.quorate.client.internal.proto.SessionProto.KeepAliveResponse;
 import io.github.quorate.client.internal.proto.SessionProto.SessionState;
 import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.Queue;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -133,22 +135,7 @@ public final class SessionKeeper implements AutoCloseable {
     Credentials credentials = transport.settings().credentials();
     token = credentials.token();
     try (var stream = new KeepAliveStream(credentials.authorize(connection, token))) {
-      while (true) {
-        long sentAt = clock.getAsLong();
-        Token newest = credentials.token();
-        stream.send(session, newest == null || newest.equals(token) ? null : newest);
-        token = newest;
-        KeepAliveResponse reply = stream.receive(interval());
-        if (reply == null) {
-          throw QuorateException.of(Reason.TIMEOUT, "the server did not answer a keep-alive");
-        }
-        handle(connection, reply, sentAt);
-        // The stream reports the end of the session even without a request.
-        KeepAliveResponse end = receiveUntil(sentAt + interval().toNanos(), stream);
-        if (end != null) {
-          handle(connection, end, sentAt);
-        }
-      }
+      exchange(connection, stream);
     } catch (QuorateException e) {
       if (e.reason() == Reason.UNAVAILABLE) {
         // The server has already waited for a leader, and the session has no time to wait again.
@@ -161,27 +148,65 @@ public final class SessionKeeper implements AutoCloseable {
     }
   }
 
-  /** Waits for a reply. Returns null if none arrives until this time of the session's clock. */
-  private @Nullable KeepAliveResponse receiveUntil(long time, KeepAliveStream stream)
-      throws InterruptedException {
+  /**
+   * Sends a keep-alive in each interval, also while replies wait behind a slow transfer: the
+   * session would expire without.
+   */
+  private void exchange(Connection connection, KeepAliveStream stream) throws InterruptedException {
+    // These two have times of the session's clock.
+    Queue<Long> unanswered = new ArrayDeque<>();
+    long nextAt = clock.getAsLong();
+    long awaitedSince = System.nanoTime();
     while (true) {
-      Duration remaining = Duration.ofNanos(time - clock.getAsLong());
-      boolean isSoon = remaining.compareTo(CHECK_INTERVAL) < 0;
-      KeepAliveResponse reply = stream.receive(isSoon ? remaining : CHECK_INTERVAL);
-      if (reply != null || isSoon) {
-        return reply;
+      long now = clock.getAsLong();
+      if (now - nextAt >= 0) {
+        if (unanswered.isEmpty()) {
+          awaitedSince = System.nanoTime();
+        }
+        unanswered.add(now);
+        nextAt = now + interval().toNanos();
+        send(stream);
+      }
+      long waitNanos = Math.min(nextAt - now, CHECK_INTERVAL.toNanos());
+      if (!unanswered.isEmpty()) {
+        waitNanos = Math.min(waitNanos, nanosToStall(connection, awaitedSince));
+      }
+      // The stream reports the end of the session even without a request.
+      KeepAliveResponse reply = stream.receive(Duration.ofNanos(waitNanos));
+      if (reply != null) {
+        awaitedSince = System.nanoTime();
+        handle(connection, reply, unanswered.poll());
+      } else if (!unanswered.isEmpty() && nanosToStall(connection, awaitedSince) <= 0) {
+        throw QuorateException.of(Reason.TIMEOUT, "the server did not answer a keep-alive");
       }
     }
   }
 
-  private void handle(Connection connection, KeepAliveResponse reply, long sentAt) {
+  private long nanosToStall(Connection connection, long awaitedSince) {
+    return connection.transfers().timeToStall(awaitedSince, interval()).toNanos();
+  }
+
+  private void send(KeepAliveStream stream) {
+    Token newest = transport.settings().credentials().token();
+    stream.send(session, newest == null || newest.equals(token) ? null : newest);
+    token = newest;
+  }
+
+  /**
+   * Handles a message of the stream.
+   *
+   * @param sentAt time of the keep-alive that the message answers; null if it answers none
+   */
+  private void handle(Connection connection, KeepAliveResponse reply, @Nullable Long sentAt) {
     connections.onReply(connection, reply.getHeader());
     failures = 0;
     Failure end = endOf(reply.getState());
     if (end != null) {
       throw QuorateException.of(end);
     }
-    health.extendUntil(sentAt + timeout.toNanos());
+    if (sentAt != null) {
+      health.extendUntil(sentAt + timeout.toNanos());
+    }
   }
 
   /** Reports the loss of the session when its timeout has passed without a reply. */
@@ -217,7 +242,7 @@ public final class SessionKeeper implements AutoCloseable {
   }
 
   /**
-   * Returns the interval of keep-alives, which is also the time limit of each reply. If a server
+   * Returns the interval of keep-alives, which is also the stall timeout of each reply. If a server
    * stops replying, one interval remains for the next server before the session expires.
    */
   private Duration interval() {

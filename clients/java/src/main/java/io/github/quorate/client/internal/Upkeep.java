@@ -43,6 +43,9 @@ public final class Upkeep implements Health {
   private final List<Listeners<Optional<Stale>>> followers = new ArrayList<>();
   private Optional<Stale> stale = Optional.of(new Stale(UNCONFIRMED, Instant.now()));
 
+  /** A confirmation can wait behind the slow transfers of this connection. */
+  private volatile ConnectionManager connections;
+
   /** The latest one since the last confirmation. */
   private Failure failure = UNCONFIRMED;
 
@@ -67,6 +70,7 @@ public final class Upkeep implements Health {
   public Upkeep(Transport transport, @Nullable String subject) {
     this.delays = transport.delays();
     this.subject = subject;
+    this.connections = transport.connections().forCalls();
   }
 
   /** Returns the upkeep of a cache, with the client's rules for its start. */
@@ -74,6 +78,11 @@ public final class Upkeep implements Health {
     var upkeep = new Upkeep(transport, "the cache of " + path);
     upkeep.rules = transport.settings().cacheStart();
     return upkeep;
+  }
+
+  /** Tells that the consumer may have another connection than calls. */
+  void useConnections(ConnectionManager leased) {
+    connections = leased;
   }
 
   /** Neither an old nor an empty state may replace what the consumer shows. */
@@ -102,18 +111,32 @@ public final class Upkeep implements Health {
 
   /** A confirmation is due within this time. */
   public synchronized void expect(Duration patience) {
-    long at = System.nanoTime() + patience.toNanos();
+    long began = System.nanoTime();
+    long at = began + patience.toNanos();
     if (subject != null && !hasEnded && (confirmation.isDone() || at - dueAt < 0)) {
       confirmation.complete(null);
       var awaited = new CompletableFuture<Void>();
       confirmation = awaited;
       dueAt = at;
-      delays.runUnlessDone(awaited, patience, () -> onOverdue(awaited));
+      delays.runUnlessDone(awaited, patience, () -> checkDue(awaited, began, patience));
     }
   }
 
-  private synchronized void onOverdue(CompletableFuture<Void> awaited) {
-    if (!awaited.isDone()) {
+  private void checkDue(CompletableFuture<Void> awaited, long began, Duration patience) {
+    // Outside of the lock, because the manager has its own.
+    Connection connection = connections.established();
+    Duration remaining =
+        connection == null ? Duration.ZERO : connection.transfers().timeToStall(began, patience);
+    synchronized (this) {
+      if (awaited.isDone()) {
+        return;
+      }
+      // After a failure, the consumer is behind however slow the link is.
+      if (remaining.toNanos() > 0 && failure.equals(UNCONFIRMED)) {
+        dueAt = System.nanoTime() + remaining.toNanos();
+        delays.runUnlessDone(awaited, remaining, () -> checkDue(awaited, began, patience));
+        return;
+      }
       hasWarned = true;
       publishFailure();
       log.warn("{} is not current, trying again error={}", subject, failure);

@@ -139,23 +139,22 @@ final class WatchRpc implements ClientResponseObserver<WatchRequest, WatchRespon
         .run(
             delay,
             () -> {
-              if (isSilent()) {
+              Duration remaining = timeToSilence();
+              if (remaining.isNegative()) {
                 Failure failure = new Failure(Reason.TIMEOUT, "the server sent nothing");
                 watch.onFailure(this, failure, /* hasNewToken= */ false);
               } else if (watch.isOn(this)) {
-                checkSilence(timeToSilence());
+                checkSilence(remaining);
               }
             });
   }
 
+  /** The server is not silent while the listener keeps the RPC from reading. */
   private synchronized Duration timeToSilence() {
-    return isReading && !hasFailed
-        ? SILENCE_MAX.minusNanos(System.nanoTime() - readingSince)
-        : SILENCE_MAX;
-  }
-
-  private synchronized boolean isSilent() {
-    long silence = System.nanoTime() - readingSince;
-    return !hasFailed && (!hasReplied || (isReading && silence > SILENCE_MAX.toNanos()));
+    if (hasFailed || !isReading) {
+      return SILENCE_MAX;
+    }
+    Duration limit = hasReplied ? SILENCE_MAX : transport.settings().stallTimeout();
+    return connection.transfers().timeToStall(readingSince, limit);
   }
 }

@@ -23,10 +23,7 @@ import org.slf4j.LoggerFactory;
 public final class WatchStream implements AutoCloseable {
   private static final Logger log = LoggerFactory.getLogger(WatchStream.class);
 
-  /**
-   * Time without a message after which the watch is stale. A large event on a thin link may still
-   * arrive later.
-   */
+  /** Time without a message after which the watch is stale: two progress reports are missing. */
   private static final Duration PATIENCE = Duration.ofSeconds(22);
 
   private static final Failure DENIED =
@@ -79,6 +76,7 @@ public final class WatchStream implements AutoCloseable {
       Transport transport, WatchCreate request, WatchListener listener, Upkeep upkeep) {
     var watch =
         new WatchStream(transport, request.toBuilder().setWatchId(1).build(), listener, upkeep);
+    upkeep.useConnections(watch.connections);
     upkeep.expect(Upkeep.START_PATIENCE);
     watch.connect();
     return watch;

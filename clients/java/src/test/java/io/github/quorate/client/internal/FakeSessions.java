@@ -21,6 +21,9 @@ public final class FakeSessions extends SessionServiceImplBase {
   /** Runs before each reply to a keep-alive. A status that it throws ends the stream. */
   volatile Runnable onKeepAlive = () -> {};
 
+  /** Whether keep-alives get no reply. */
+  volatile boolean isSilent;
+
   private final SessionState state;
 
   public FakeSessions(SessionState state) {
@@ -45,6 +48,9 @@ public final class FakeSessions extends SessionServiceImplBase {
       @Override
       public void onNext(KeepAliveRequest request) {
         keepAlives.release();
+        if (isSilent) {
+          return;
+        }
         try {
           onKeepAlive.run();
         } catch (StatusRuntimeException e) {

@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.github.quorate.client.internal.http2.TransferProgress;
 import io.github.quorate.client.internal.proto.SessionProto.ChannelRequest;
 import io.github.quorate.client.internal.proto.ZnodeProto.GetRequest;
 import java.time.Duration;
@@ -15,7 +16,14 @@ class PendingCallsTest {
 
   private Attempt<?, ?> add(int pathLength, long deadline) {
     var request = GetRequest.newBuilder().setPath("/".repeat(pathLength)).build();
-    var call = new Attempt<>(Rpc.GET, request, deadline, Duration.ZERO, /* isRepeatable= */ false);
+    var call =
+        new Attempt<>(
+            Rpc.GET,
+            request,
+            deadline,
+            Duration.ZERO,
+            new TransferProgress(),
+            /* isRepeatable= */ false);
     calls.add(call);
     return call;
   }

@@ -72,6 +72,23 @@ class SessionKeeperTest {
   }
 
   @Test
+  void keepAliveDoesNotWaitForTheReplyToTheLastOne() throws Exception {
+    var sessions = new FakeSessions(SessionState.SESSION_STATE_ALIVE);
+    sessions.isSilent = true;
+    var clock = new AtomicLong();
+    try (var server = new FakeServer(List.of(), sessions);
+        var transport = transport(LONG, server.address());
+        var keeper =
+            SessionKeeper.start(
+                transport, SESSION, Duration.ofMinutes(30), 0, state -> {}, clock::get)) {
+      sessions.keepAlives.acquire();
+      clock.set(Duration.ofMinutes(10).toNanos());
+      sessions.keepAlives.acquire();
+      assertEquals(ConnectionState.CONNECTED, keeper.health().state());
+    }
+  }
+
+  @Test
   void serverThatCannotConfirmAKeepAliveIsLeftAtOnce() throws Exception {
     var refusing = new FakeSessions(SessionState.SESSION_STATE_ALIVE);
     var info = GrpcFailuresTest.info("UNAVAILABLE").build();

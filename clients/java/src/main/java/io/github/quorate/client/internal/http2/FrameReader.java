@@ -33,6 +33,9 @@ final class FrameReader {
   private int start;
   private boolean hasSettings;
 
+  /** Bytes of the incomplete frame's payload that {@link #takeGrowingStream} has reported. */
+  private int reportedBytes;
+
   /** The frame that began an unfinished block of headers. */
   private @Nullable Frame headers;
 
@@ -77,6 +80,19 @@ final class FrameReader {
     return null;
   }
 
+  /**
+   * Returns the id of the stream whose incomplete DATA frame has grown since the last call, or 0.
+   * All whole frames must have been taken.
+   */
+  int takeGrowingStream() {
+    int available = buffer.position() - start - Frames.HEADER_BYTES;
+    if (available <= reportedBytes || buffer.get(start + 3) != Frames.DATA) {
+      return 0;
+    }
+    reportedBytes = available;
+    return buffer.getInt(start + 5) & Integer.MAX_VALUE;
+  }
+
   private @Nullable Frame split() throws ProtocolException {
     int available = buffer.position() - start - Frames.HEADER_BYTES;
     if (available < 0) {
@@ -103,6 +119,7 @@ final class FrameReader {
             length,
             payload);
     start += Frames.HEADER_BYTES + length;
+    reportedBytes = 0;
     if ((type == Frames.DATA || type == Frames.HEADERS) && frame.has(Frames.FLAG_PADDED)) {
       int padding = Byte.toUnsignedInt(payload.get());
       payload.limit(length - padding);

@@ -48,6 +48,9 @@ final class Http2Call<Q, R> extends ClientCall<Q, R> {
   /** Received bytes for which the server's window was not enlarged again. */
   private int unconfirmedBytes;
 
+  /** Time since which a message is under way; null between messages. */
+  private @Nullable Long downloadBegan;
+
   /** Null until the call has ended. */
   private @Nullable Status status;
 
@@ -172,8 +175,8 @@ final class Http2Call<Q, R> extends ClientCall<Q, R> {
               .withDescription("the server has sent data that it may not send")
               .asException();
         }
-        if (status == null) {
-          deframer.add(frame.payload(), messages);
+        if (status == null && frame.payload().hasRemaining()) {
+          deframe(frame.payload());
         }
       }
     } catch (StatusException e) {
@@ -184,6 +187,29 @@ final class Http2Call<Q, R> extends ClientCall<Q, R> {
       onHeaders(Map.of(), /* isEnd= */ true);
     } else {
       deliver();
+    }
+  }
+
+  private void deframe(ByteBuffer bytes) throws StatusException {
+    if (downloadBegan != null) {
+      connection.transfers().recordIfSlow(downloadBegan);
+    }
+    int earlierMessages = messages.size();
+    deframer.add(bytes, messages);
+    if (messages.size() > earlierMessages) {
+      downloadBegan = null;
+    }
+    if (downloadBegan == null && deframer.isWithinMessage()) {
+      downloadBegan = System.nanoTime();
+    }
+  }
+
+  /** Handles bytes of a DATA frame whose end is missing. */
+  synchronized void onPartialFrame() {
+    if (downloadBegan == null) {
+      downloadBegan = System.nanoTime();
+    } else {
+      connection.transfers().recordIfSlow(downloadBegan);
     }
   }
 
@@ -254,6 +280,10 @@ final class Http2Call<Q, R> extends ClientCall<Q, R> {
     if (demand > 0 && !messages.isEmpty()) {
       demand--;
       byte[] message = messages.remove();
+      if (unconfirmedBytes == Frames.STREAM_WINDOW) {
+        // The rest of the next message has waited for the listener, not for the link.
+        downloadBegan = null;
+      }
       return () -> listener.onMessage(decode(message));
     }
     if (status != null && messages.isEmpty()) {

@@ -45,7 +45,8 @@ public final class Http2Connection extends Channel {
   private final SocketChannel socket;
   private final FrameReader reader = new FrameReader();
   private final FrameWriter writer = new FrameWriter();
-  private final Streams streams = new Streams(writer);
+  private final TransferProgress transfers = new TransferProgress();
+  private final Streams streams = new Streams(writer, transfers);
 
   /** Is complete when the connection takes no new streams, with the reason. */
   private final CompletableFuture<Status> retired = new CompletableFuture<>();
@@ -123,6 +124,10 @@ public final class Http2Connection extends Channel {
   /** Whether a response had the header {@code server}, which Quorate's servers do not send. */
   public boolean isProxy() {
     return isProxy;
+  }
+
+  public TransferProgress transfers() {
+    return transfers;
   }
 
   void markAsProxy() {
@@ -256,10 +261,26 @@ public final class Http2Connection extends Channel {
       for (Frame frame = reader.next(); frame != null; frame = reader.next()) {
         onFrame(frame);
       }
+      reportPartialFrame();
       if (!hasInput) {
         throw reader.endOfInput();
       }
       hasInput = transfer(connected, registration);
+    }
+  }
+
+  /** On a slow link, even one frame takes long. */
+  private void reportPartialFrame() {
+    int id = reader.takeGrowingStream();
+    if (id == 0) {
+      return;
+    }
+    Stream stream;
+    synchronized (this) {
+      stream = streams.get(id);
+    }
+    if (stream != null) {
+      stream.call.onPartialFrame();
     }
   }
 

@@ -26,6 +26,12 @@ final class Streams {
     private boolean isHalfClosed;
     private boolean hasSentEnd;
 
+    /** Bytes of large requests for which the peer has not opened the window again. */
+    private long uploadBytes;
+
+    /** Time at which the latest large request was queued. */
+    private long uploadBegan;
+
     Stream(Http2Call<?, ?> call, byte[] headers) {
       this.call = call;
       this.headers = ByteBuffer.wrap(headers);
@@ -33,6 +39,7 @@ final class Streams {
   }
 
   private final FrameWriter frames;
+  private final TransferProgress transfers;
   private final Map<Integer, Stream> open = new HashMap<>();
 
   /** Streams that wait until the peer allows another one. */
@@ -46,8 +53,9 @@ final class Streams {
   private long initialWindow = Frames.INITIAL_WINDOW;
   private long connectionWindow = Frames.INITIAL_WINDOW;
 
-  Streams(FrameWriter frames) {
+  Streams(FrameWriter frames, TransferProgress transfers) {
     this.frames = frames;
+    this.transfers = transfers;
   }
 
   boolean isEmpty() {
@@ -78,6 +86,9 @@ final class Streams {
     }
     if (message == null) {
       stream.isHalfClosed = true;
+    } else if (message.remaining() - Deframer.PREFIX_BYTES > TransferProgress.LARGE_BYTES) {
+      stream.uploadBytes += message.remaining();
+      stream.uploadBegan = System.nanoTime();
     }
     // An empty frame carries the end if no message is left to do so.
     if (message != null || stream.messages.isEmpty()) {
@@ -128,6 +139,10 @@ final class Streams {
     Stream stream = open.get(id);
     if (stream != null) {
       stream.window += bytes;
+      if (stream.uploadBytes > 0) {
+        transfers.recordIfSlow(stream.uploadBegan);
+        stream.uploadBytes = Math.max(stream.uploadBytes - bytes, 0);
+      }
     } else if (id == 0) {
       connectionWindow += bytes;
     }

@@ -123,6 +123,56 @@ class Http2ConnectionTest {
     return peer.receiveAll(Frames.DATA).stream().mapToInt(frame -> frame.payload().length).sum();
   }
 
+  /** Sends bytes after the time that makes a transfer slow. Returns whether one has moved. */
+  private boolean isProgress(byte[] bytes) throws Exception {
+    Thread.sleep(TransferProgress.SLOW_AFTER.toMillis() + 1);
+    long began = System.nanoTime();
+    peer.send(bytes);
+    peer.receiveAll(Frames.PING);
+    return connection.transfers().silentSince(began) != began;
+  }
+
+  @Test
+  void onlyASlowReplyIsProgress() throws Exception {
+    new Call(1, 10);
+    new Call(1, 10);
+    receiveData();
+    peer.sendHeaders(1);
+    peer.sendHeaders(3);
+    assertFalse(isProgress(frame(Frames.DATA, 0, 1, Arrays.copyOf(message(20), 5))));
+    assertFalse(isProgress(frame(Frames.DATA, 0, 3, message(10))));
+    assertTrue(isProgress(frame(Frames.DATA, 0, 1, new byte[10])));
+    assertTrue(isProgress(frame(Frames.DATA, 0, 1, new byte[10])));
+    assertFalse(isProgress(frame(Frames.DATA, 0, 1, message(10))));
+  }
+
+  @Test
+  void partOfAFrameIsProgress() throws Exception {
+    new Call(1, 1);
+    receiveData();
+    peer.sendHeaders(1);
+    byte[] frame = frame(Frames.DATA, 0, 1, message(10_000));
+    long began = System.nanoTime();
+    for (int sent = 0; connection.transfers().silentSince(began) == began; sent++) {
+      assertTrue(sent < frame.length - 1);
+      peer.send(new byte[] {frame[sent]});
+      Thread.sleep(5);
+    }
+  }
+
+  @Test
+  void windowIsProgressOnlyUntilALargeRequestIsConsumed() throws Exception {
+    new Call(100_000, 1);
+    new Call(1_000, 1);
+    receiveData();
+    assertFalse(isProgress(frame(Frames.WINDOW_UPDATE, 0, 3, number(1_000))));
+    assertFalse(isProgress(frame(Frames.WINDOW_UPDATE, 0, 0, number(100_000))));
+    byte[] update = frame(Frames.WINDOW_UPDATE, 0, 1, number(60_000));
+    assertTrue(isProgress(update));
+    assertTrue(isProgress(update));
+    assertFalse(isProgress(update));
+  }
+
   @Test
   void callAfterAFailedConnectGetsItsCause() throws Exception {
     connection.close();
