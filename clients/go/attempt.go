@@ -48,13 +48,14 @@ func (c *core) send(ctx *callContext, connection *connection, token string, call
 	link.recordCall(connection, startedAt)
 	call.requireObservedState(c.observed)
 	call.stateDoubt()
-	stalledAt := startedAt.Add(c.stallTimeout)
+	stallTimeout := c.stallTimeout
 	if call.isInDoubt && proto.Size(call.request) > sharedCallBytesMax {
-		stalledAt = startedAt.Add(largeWritePatience * c.stallTimeout)
+		stallTimeout *= largeWritePatience
 	}
-	isSent, err := c.sendOnChannel(ctx, connection, token, call, &stalledAt)
+	stalledAt := startedAt.Add(stallTimeout)
+	isSent, err := c.sendOnChannel(ctx, connection, token, call, &stalledAt, stallTimeout)
 	if err == errNoChannel {
-		isSent, err = c.sendUnary(ctx, connection, token, call, stalledAt)
+		isSent, err = c.sendUnary(ctx, connection, token, call, stalledAt, stallTimeout)
 	}
 	if err == nil {
 		return nil
@@ -62,6 +63,7 @@ func (c *core) send(ctx *callContext, connection *connection, token string, call
 	if isSent && call.isWrite() {
 		err.recordDoubt()
 	}
+	stalledAt = connection.transfers.postpone(stalledAt, stallTimeout)
 	if err.cause != nil && time.Until(stalledAt) <= deadlineSlack {
 		link.leave(connection)
 	}
@@ -71,7 +73,7 @@ func (c *core) send(ctx *callContext, connection *connection, token string, call
 
 // sendOnChannel postpones stalledAt while the Channel makes progress with earlier calls.
 func (c *core) sendOnChannel(ctx *callContext, connection *connection, token string, call *call,
-	stalledAt *time.Time) (isSent bool, err *Error) {
+	stalledAt *time.Time, stallTimeout time.Duration) (isSent bool, err *Error) {
 	operation := operationOf(call.request)
 	request, invalid := operation.encode(call.request)
 	if invalid != nil {
@@ -81,7 +83,7 @@ func (c *core) sendOnChannel(ctx *callContext, connection *connection, token str
 		// Only a unary RPC has metadata of its own.
 		return false, errNoChannel
 	}
-	pending := &channelCall{request: request, token: token, deadline: ctx.deadline, stallTimeout: c.stallTimeout,
+	pending := &channelCall{request: request, token: token, deadline: ctx.deadline, stallTimeout: stallTimeout,
 		stalledAt: *stalledAt, finished: make(chan struct{})}
 	// The channels keep the time, so the context needs no timer.
 	connection.channels.send(ctx.Context, call.kind, pending)
@@ -100,14 +102,15 @@ func (c *core) sendOnChannel(ctx *callContext, connection *connection, token str
 }
 
 func (c *core) sendUnary(ctx *callContext, connection *connection, token string, call *call,
-	stalledAt time.Time) (isSent bool, err *Error) {
+	stalledAt time.Time, stallTimeout time.Duration) (isSent bool, err *Error) {
 	if connection.isBroken() || ctx.Err() != nil {
 		return false, c.unanswered(ctx, newError(ErrConnectionLost, "the connection broke"))
 	}
 	attempt, cancel := context.WithCancelCause(c.authorizer.authorize(ctx, token))
 	defer cancel(nil)
 	// Not a deadline: the server would receive it, and reply that it has passed.
-	defer time.AfterFunc(time.Until(stalledAt), func() { cancel(errStalled) }).Stop()
+	stalled := startStallTimer(connection.transfers, stalledAt, stallTimeout, func() { cancel(errStalled) })
+	defer stalled.stop()
 	method := operationOf(call.request).method
 	if err := connection.grpc.Invoke(attempt, method, call.request, call.response); err != nil {
 		return true, c.failure(ctx, attempt, err)

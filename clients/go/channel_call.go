@@ -38,11 +38,12 @@ type channelCall struct {
 func (c *channelCall) isLarge() bool { return len(c.request) > sharedCallBytesMax }
 
 // postponeStall counts the stall timeout from the channel's last progress, if that is later than the call's start: a
-// server that works through a queue has not stopped.
+// server that works through a queue has not stopped. A slow transfer on the connection has the same effect.
 func (c *channelCall) postponeStall() {
 	if at := c.channel.progressAt.Add(c.stallTimeout); at.After(c.stalledAt) {
 		c.stalledAt = at
 	}
+	c.stalledAt = c.channel.owner.transfers.postpone(c.stalledAt, c.stallTimeout)
 }
 
 // expiresAt returns the end of the attempt.

@@ -52,6 +52,8 @@ type channelStream struct {
 	// timer ends the wait for the probe's reply, and later the stream if it is idle.
 	timer                               *time.Timer
 	hasProbeReply, isProxied, isRetired bool
+	// isProbeGivenUp is set once no call waits for the reply to the probe. A later transfer does not change that.
+	isProbeGivenUp bool
 }
 
 // openChannelStream opens a stream and sends its probe: an operation without content, which each server rejects at once.
@@ -62,8 +64,13 @@ func openChannelStream(ch *channel, token string) *channelStream {
 	return s
 }
 
+// probeDue returns the time limit for the reply to the probe.
+func (s *channelStream) probeDue() time.Time {
+	return s.owner.transfers.postpone(s.lastSentAt.Add(probeTimeout), probeTimeout)
+}
+
 func (s *channelStream) isProbeLate() bool {
-	return !s.hasProbeReply && time.Since(s.lastSentAt) >= probeTimeout
+	return !s.hasProbeReply && (s.isProbeGivenUp || time.Until(s.probeDue()) <= 0)
 }
 
 func (s *channelStream) send(operations []*quoratepb.ChannelOperation, now time.Time) {
@@ -118,12 +125,16 @@ func (s *channelStream) onTimer() {
 	s.whileOpen(func() {
 		idle := time.Since(s.lastSentAt)
 		switch {
+		case !s.hasProbeReply && !s.isProbeLate():
+			s.timer.Reset(time.Until(s.probeDue()))
+			return
+		case !s.hasProbeReply && !s.isProbeGivenUp:
+			// The stream stays open, because the reply may only be late.
+			s.isProbeGivenUp = true
+			s.owner.useUnaryCalls(fmt.Errorf("no reply to the probe within %v", probeTimeout))
 		case idle >= channelIdleMax:
 			s.isRetired = true
 			return
-		case !s.hasProbeReply:
-			// The stream stays open, because the reply may only be late.
-			s.owner.useUnaryCalls(fmt.Errorf("no reply to the probe within %v", probeTimeout))
 		}
 		s.timer.Reset(channelIdleMax - idle)
 	})

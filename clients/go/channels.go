@@ -39,6 +39,7 @@ type channels struct {
 	log        *slog.Logger
 	grpc       *grpc.ClientConn
 	authorizer *authorizer
+	transfers  *transferProgress
 	// record processes the header of a message, and whether one of its replies shows progress.
 	record func(header *quoratepb.ReplyHeader, hasProgress bool)
 

@@ -13,6 +13,8 @@ type connection struct {
 	grpc     *grpc.ClientConn
 	channels channels
 	isProxy  bool
+	// transfers postpones all waits for the server.
+	transfers *transferProgress
 	// inUse ends when the client leaves the server. Streams then continue on another connection.
 	inUse context.Context
 	leave context.CancelFunc

@@ -113,7 +113,8 @@ func (d *dialer) connect(ctx context.Context, server address, config *tls.Config
 	if err != nil {
 		return nil, cmp.Or(checkInTime(ctx), err)
 	}
-	client, err := newGRPCClient(socket, config, server.authority(config))
+	transfers := &transferProgress{}
+	client, err := newGRPCClient(socket, config, server.authority(config), transfers)
 	if err != nil {
 		socket.Close()
 		return nil, err
@@ -129,9 +130,10 @@ func (d *dialer) connect(ctx context.Context, server address, config *tls.Config
 	}
 	// The library may report the client as ready only shortly after the first reply.
 	client.WaitForStateChange(ctx, connectivity.Connecting)
-	c := &connection{server: server, grpc: client, isProxy: len(header.Get("server")) > 0}
+	c := &connection{server: server, grpc: client, isProxy: len(header.Get("server")) > 0, transfers: transfers}
 	c.inUse, c.leave = context.WithCancel(context.Background())
 	c.channels.log, c.channels.grpc, c.channels.authorizer = d.log, client, d.authorizer
+	c.channels.transfers = transfers
 	go c.channels.retireWhenBroken()
 	return c, nil
 }
@@ -146,7 +148,8 @@ func (d *dialer) tlsConfig(server address) (*tls.Config, error) {
 
 // newGRPCClient returns a client of the gRPC library for one socket. It cannot reconnect, because another server may
 // listen at the address by then, which the client has not checked. So the backoff of the library does not apply either.
-func newGRPCClient(socket net.Conn, config *tls.Config, authority string) (*grpc.ClientConn, error) {
+func newGRPCClient(socket net.Conn, config *tls.Config, authority string,
+	transfers *transferProgress) (*grpc.ClientConn, error) {
 	transport := insecure.NewCredentials()
 	if config != nil {
 		// The library takes the name from the authority.
@@ -164,7 +167,7 @@ func newGRPCClient(socket net.Conn, config *tls.Config, authority string) (*grpc
 		}),
 		grpc.WithNoProxy(),
 		grpc.WithAuthority(authority),
-		grpc.WithTransportCredentials(transport),
+		grpc.WithTransportCredentials(monitoredCredentials{transport, transfers}),
 		// Otherwise the library closes connections without calls after half an hour.
 		grpc.WithIdleTimeout(0),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(messageBytesMax)),

@@ -49,6 +49,9 @@ type Health struct {
 	// due is the time limit for the next confirmation; zero if none is awaited.
 	due   time.Time
 	timer *time.Timer
+	// transfers is set while the consumer only waits for a message, which is due patience after a slow transfer.
+	transfers *transferProgress
+	patience  time.Duration
 	// recoveredAt is the time of the first confirmation since the last attempt failed.
 	recoveredAt time.Time
 	failures    int
@@ -156,10 +159,29 @@ func noError(error) bool { return false }
 func (h *Health) expect(patience time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if due := time.Now().Add(patience); !h.hasEnded && (h.due.IsZero() || due.Before(h.due)) {
-		h.due = due
-		h.timer.Reset(patience)
+	h.limitDue(patience)
+	h.transfers = nil
+}
+
+// expectMessage is like expect, but the time counts from the last slow transfer on the connection of the message.
+func (h *Health) expectMessage(patience time.Duration, transfers *transferProgress) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.limitDue(patience) {
+		h.transfers = transfers
+		h.patience = patience
 	}
+}
+
+// limitDue makes the confirmation due within this time. It returns false if an earlier limit stays.
+func (h *Health) limitDue(patience time.Duration) bool {
+	due := time.Now().Add(patience)
+	if h.hasEnded || !h.due.IsZero() && !due.Before(h.due) {
+		return false
+	}
+	h.due = due
+	h.timer.Reset(patience)
+	return true
 }
 
 // confirm records that a server has shown that the consumer is current.
@@ -214,6 +236,12 @@ func (h *Health) end(err error) {
 // check reports a confirmation that is overdue.
 func (h *Health) check() {
 	h.mu.Lock()
+	if h.transfers != nil && !h.due.IsZero() {
+		h.due = h.transfers.postpone(h.due, h.patience)
+		if remaining := time.Until(h.due); remaining > 0 {
+			h.timer.Reset(remaining)
+		}
+	}
 	err, isNews := h.err, !h.hasWarned && !h.due.IsZero() && !time.Now().Before(h.due)
 	if isNews {
 		h.hasWarned = true

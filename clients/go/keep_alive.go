@@ -68,7 +68,7 @@ func (s *Session) runKeepAlive() (replies int, err *Error) {
 		return 0, err
 	}
 	defer stream.close()
-	stream.stalled.Reset(s.keepAliveInterval())
+	stream.stalled.reset(s.keepAliveInterval())
 	rpc, failure := quoratepb.NewSessionServiceClient(stream.connection.grpc).KeepAlive(stream.ctx)
 	if failure != nil {
 		return 0, stream.failure(failure)
@@ -101,7 +101,7 @@ func (s *Session) runKeepAlive() (replies int, err *Error) {
 		}
 		select {
 		case sentAt := <-k.sentAt:
-			stream.stalled.Stop()
+			stream.stalled.stop()
 			s.life.confirm(sentAt.Add(s.timeout))
 			k.answered <- struct{}{}
 		default:
@@ -125,7 +125,7 @@ func (k *keepAliveStream) send() {
 	for token := k.stream.token; ; {
 		sentAt := now()
 		k.sentAt <- sentAt
-		k.stream.stalled.Reset(k.keepAliveInterval())
+		k.stream.stalled.reset(k.keepAliveInterval())
 		if k.rpc.Send(request) != nil {
 			return
 		}

@@ -108,7 +108,7 @@ func (o *leaderObserver) receiveAll(stream *stream) *Error {
 		if o.isStopped = !o.emit(message.Holders); o.isStopped {
 			return nil
 		}
-		o.health.expect(leaderPatience)
+		o.health.expectMessage(leaderPatience, stream.connection.transfers)
 	}
 	if context.Cause(stream.ctx) == errStalled {
 		return nil

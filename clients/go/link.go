@@ -257,7 +257,8 @@ func (l *link) recordFailure(c *connection, failure *Error, stallTimeout time.Du
 	case failure.cause != nil:
 		// The call has ended without a reply. The silence began with the first of several such calls, so the client
 		// notices it even if all calls are short.
-		if !c.silentSince.IsZero() && time.Since(c.silentSince) >= stallTimeout-deadlineSlack {
+		stalledAt := c.transfers.postpone(c.silentSince.Add(stallTimeout), stallTimeout)
+		if !c.silentSince.IsZero() && time.Until(stalledAt) <= deadlineSlack {
 			l.leaveLocked(c)
 		}
 	case failure.Reason == ErrUnavailable:

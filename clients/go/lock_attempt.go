@@ -88,7 +88,7 @@ func (a *lockAttempt) run(ctx context.Context) error {
 
 // ask calls Acquire once. It is no error that another contender blocks this one.
 func (a *lockAttempt) ask(stream *stream) *Error {
-	stream.stalled.Reset(milliseconds(a.request.WaitMs) + a.session.stallTimeout)
+	stream.stalled.resetAfter(milliseconds(a.request.WaitMs), a.session.stallTimeout)
 	held, err := quoratepb.NewLockServiceClient(stream.connection.grpc).Acquire(stream.ctx, a.request)
 	if err == nil {
 		stream.link.record(stream.connection, held.Header)

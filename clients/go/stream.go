@@ -27,7 +27,7 @@ type stream struct {
 	// unbind removes the callback that ends ctx when the client leaves the server.
 	unbind func() bool
 	// stalled ends the stream when it fires. It runs while the server owes a message.
-	stalled *time.Timer
+	stalled *stallTimer
 	// hasRenewed is set when a newer token was sent.
 	hasRenewed atomic.Bool
 }
@@ -56,12 +56,14 @@ func (s *stream) connect() *Error {
 	s.connection, s.token = connection, token
 	s.ctx, s.cancel = context.WithCancelCause(s.core.authorizer.authorize(s.caller, token))
 	s.unbind = context.AfterFunc(connection.inUse, func() { s.cancel(errLeft) })
-	s.stalled = time.AfterFunc(s.core.stallTimeout, func() { s.cancel(errStalled) })
+	timeout := s.core.stallTimeout
+	due := time.Now().Add(timeout)
+	s.stalled = startStallTimer(connection.transfers, due, timeout, func() { s.cancel(errStalled) })
 	return nil
 }
 
 func (s *stream) close() {
-	s.stalled.Stop()
+	s.stalled.stop()
 	s.unbind()
 	s.cancel(nil)
 	s.link.release(s.connection)
@@ -84,8 +86,8 @@ func (s *stream) failure(err error) *Error {
 
 // receive returns the next message of a stream. If the server sends nothing for this time, the stream ends.
 func receive[R any](stream *stream, rpc interface{ Recv() (*R, error) }, silenceMax time.Duration) (*R, error) {
-	stream.stalled.Reset(silenceMax)
-	defer stream.stalled.Stop()
+	stream.stalled.reset(silenceMax)
+	defer stream.stalled.stop()
 	return rpc.Recv()
 }
 

@@ -194,8 +194,7 @@ func (w *watcher) receiveAll(stream *stream) *Error {
 	})
 	silenceMax := w.stallTimeout
 	for !isLocal || !w.health.hasWorked {
-		// A large event on a thin link may still arrive after this time, so the client stays for a little longer.
-		w.health.expect(max(w.silenceMax()*3/4, grace))
+		w.health.expectMessage(max(w.silenceMax()*3/4, grace), stream.connection.transfers)
 		message, err := receive(stream, watch, silenceMax)
 		if err != nil {
 			return stream.failure(err)

@@ -1,0 +1,334 @@
+package quorate
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc/metadata"
+
+	"github.com/quorate/quorate/clients/go/quoratepb"
+)
+
+const (
+	// byteTime is the time of one byte on a link of 1 Mbit/s.
+	byteTime = 8 * time.Microsecond
+
+	// largeValueBytes take 4.8 s on the link. With three addresses, the stall timeout is 3.3 s.
+	largeValueBytes = 600_000
+)
+
+// slowLink is a listener whose sockets carry 1 Mbit/s in each direction. Its buffers take all that is written.
+type slowLink struct{ net.Listener }
+
+func (l slowLink) Accept() (net.Conn, error) {
+	client, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	near, server := net.Pipe()
+	go forwardSlowly(client, near)
+	go forwardSlowly(near, client)
+	return server, nil
+}
+
+func forwardSlowly(from, to net.Conn) {
+	packets := make(chan []byte, 10_000)
+	go func() {
+		defer close(packets)
+		for {
+			packet := make([]byte, 1_500)
+			count, err := from.Read(packet)
+			if err != nil {
+				return
+			}
+			packets <- packet[:count]
+		}
+	}()
+	defer to.Close()
+	for packet := range packets {
+		time.Sleep(time.Duration(len(packet)) * byteTime)
+		if _, err := to.Write(packet); err != nil {
+			return
+		}
+	}
+}
+
+// slowEnsemble is one server with three addresses behind a slowLink.
+type slowEnsemble struct {
+	server *fakeServer
+	hasTLS bool
+	// hangs is set for a server that stops in the middle of each large reply.
+	hangs bool
+}
+
+// run runs a test with the clock of testing/synctest. The HTTP/2 server is that of net/http: like Quorate's, it opens
+// the window of a stream bit by bit, while grpc-go opens it for a whole message at once.
+func (e slowEnsemble) run(t *testing.T, test func(*testing.T, *Client, *fakeNetwork)) {
+	certificate, authority := testCertificate()
+	synctest.Test(t, func(t *testing.T) {
+		network := newFakeNetwork()
+		e.server.serve(t, network.listen(t, "unused:1"))
+		server := &http.Server{Handler: e, Protocols: &http.Protocols{}}
+		server.Protocols.SetHTTP2(true)
+		server.Protocols.SetUnencryptedHTTP2(true)
+		server.HTTP2 = &http.HTTP2Config{MaxReceiveBufferPerStream: 256 << 10}
+		config := Config{Addresses: []string{"localhost:1", "localhost:2", "localhost:3"}}
+		for _, address := range config.Addresses {
+			var listener net.Listener = slowLink{network.listen(t, address)}
+			if e.hasTLS {
+				config.TLS = &TLS{CA: authority, ServerName: certifiedName}
+				settings := &tls.Config{Certificates: []tls.Certificate{certificate}, NextProtos: []string{"h2"}}
+				listener = tls.NewListener(listener, settings)
+			}
+			go server.Serve(listener)
+		}
+		t.Cleanup(func() {
+			server.Close()
+			// The links drop what they still hold.
+			time.Sleep(time.Minute)
+		})
+		test(t, network.connect(t, config), network)
+	})
+}
+
+func (e slowEnsemble) ServeHTTP(response http.ResponseWriter, request *http.Request) {
+	if e.hangs {
+		response = hangingResponse{response, request}
+	}
+	e.server.grpc.ServeHTTP(response, request)
+}
+
+// largeValueServer has a large value at /large, and counts the calls that read it or create a znode.
+func largeValueServer(calls *atomic.Int32) *fakeServer {
+	server := &fakeServer{}
+	server.get = func(ctx context.Context, request *getRequest) (*getResponse, error) {
+		if request.Path != "/large" {
+			return echoPath(ctx, request)
+		}
+		calls.Add(1)
+		return &getResponse{Header: header(1), Data: make([]byte, largeValueBytes)}, nil
+	}
+	server.create = func(context.Context, *quoratepb.CreateRequest) (*quoratepb.CreateResponse, error) {
+		calls.Add(1)
+		return &quoratepb.CreateResponse{Header: header(1)}, nil
+	}
+	return server
+}
+
+func withinAMinute(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+func download(ctx context.Context, client *Client) error {
+	_, err := client.Get(ctx, "/large")
+	return err
+}
+
+func upload(ctx context.Context, client *Client) error {
+	_, err := client.Create(ctx, "/large", make([]byte, largeValueBytes))
+	return err
+}
+
+func expectNeverSuspended(t *testing.T, session *Session) {
+	t.Helper()
+	session.life.mu.Lock()
+	defer session.life.mu.Unlock()
+	if session.life.state != StateConnected {
+		t.Errorf("the session is %v", session.life.state)
+	}
+}
+
+// The session's next keep-alive is due just after the start of the transfer, and waits behind it.
+func TestSlowTransferHappensOnceAndKeepsTheSession(t *testing.T) {
+	for name, test := range map[string]struct {
+		transfer        func(context.Context, *Client) error
+		isUnary, hasTLS bool
+	}{
+		"download":          {transfer: download},
+		"upload":            {transfer: upload},
+		"unary download":    {transfer: download, isUnary: true},
+		"unary upload":      {transfer: upload, isUnary: true},
+		"download with TLS": {transfer: download, hasTLS: true},
+		"upload with TLS":   {transfer: upload, hasTLS: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var calls atomic.Int32
+			ensemble := slowEnsemble{server: largeValueServer(&calls), hasTLS: test.hasTLS}
+			ensemble.run(t, func(t *testing.T, client *Client, network *fakeNetwork) {
+				session, err := client.OpenSession(t.Context(), 10*time.Second)
+				if err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(3 * time.Second)
+				ctx := withinAMinute(t)
+				if test.isUnary {
+					ctx = metadata.AppendToOutgoingContext(ctx, "trace", "1")
+				}
+				elapsed := timeOf(func() { err = test.transfer(ctx, client) })
+				if err != nil || elapsed > 6*time.Second {
+					t.Errorf("%v after %v", err, elapsed)
+				}
+				time.Sleep(10 * time.Second)
+				expectCount(t, "calls", &calls, 1)
+				expectCount(t, "sockets", &network.dialed, 1)
+				expectNeverSuspended(t, session)
+			})
+		})
+	}
+}
+
+func TestProbeAndShortCallsWaitBehindASlowTransfer(t *testing.T) {
+	var calls atomic.Int32
+	slowEnsemble{server: largeValueServer(&calls)}.run(t, func(t *testing.T, client *Client, network *fakeNetwork) {
+		downloaded := make(chan error, 1)
+		go func() { downloaded <- download(withinAMinute(t), client) }()
+		time.Sleep(200 * time.Millisecond)
+		short, cancel := context.WithTimeout(t.Context(), 4*time.Second)
+		defer cancel()
+		if _, err := client.Create(short, "/small", nil); !errors.Is(err, ErrTimeout) {
+			t.Errorf("%v", err)
+		}
+		if err := <-downloaded; err != nil {
+			t.Error(err)
+		}
+		// The write has waited for the reply to its probe, and has not become a unary call.
+		expectCount(t, "calls", &calls, 1)
+		mustGet(t, client, "/small")
+		expectCount(t, "sockets", &network.dialed, 1)
+	})
+}
+
+func TestWatchStaysCurrentDuringASlowEvent(t *testing.T) {
+	event := changes(4, 0)
+	event.GetEvents().Events[0].Data = make([]byte, 2*largeValueBytes)
+	server := &fakeServer{watch: func(stream quoratepb.WatchService_WatchServer) error {
+		stream.Send(&quoratepb.WatchResponse{Header: header(3), Items: items{created(3)}})
+		return sendAndWait(event)(stream)
+	}}
+	slowEnsemble{server: server}.run(t, func(t *testing.T, client *Client, network *fakeNetwork) {
+		events, health := client.WatchWithHealth(withinAMinute(t), "/a", WithProgress(time.Second))
+		time.AfterFunc(9*time.Second, func() {
+			if stale := health.Stale(); stale != nil {
+				t.Errorf("stale: %v", stale.Err)
+			}
+		})
+		for event, err := range events {
+			if err != nil {
+				t.Fatal(err)
+			}
+			if event.Type == EventChanged {
+				break
+			}
+		}
+		expectCount(t, "sockets", &network.dialed, 1)
+	})
+}
+
+// The unread events fill the window of their stream, so they also delay keep-alives.
+func TestSlowHandlerOfAWatchKeepsTheConnectionAndTheSession(t *testing.T) {
+	const eventCount = 40
+	server := &fakeServer{watch: func(stream quoratepb.WatchService_WatchServer) error {
+		stream.Send(&quoratepb.WatchResponse{Header: header(3), Items: items{created(3)}})
+		for index := range uint32(eventCount) {
+			event := changes(4, index)
+			event.GetEvents().Events[0].Data = make([]byte, 64<<10)
+			stream.Send(&quoratepb.WatchResponse{Header: header(4), Items: items{event}})
+		}
+		<-stream.Context().Done()
+		return nil
+	}}
+	slowEnsemble{server: server}.run(t, func(t *testing.T, client *Client, network *fakeNetwork) {
+		session, err := client.OpenSession(t.Context(), 20*time.Second)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+		defer cancel()
+		events, health := client.WatchWithHealth(ctx, "/a")
+		for event, err := range events {
+			if err != nil {
+				t.Fatal(err)
+			}
+			if event.Index == 0 {
+				time.Sleep(time.Minute)
+			}
+			if stale := health.Stale(); stale != nil {
+				t.Fatalf("stale: %v", stale.Err)
+			}
+			if event.Index == eventCount-1 {
+				break
+			}
+		}
+		expectCount(t, "sockets", &network.dialed, 1)
+		expectNeverSuspended(t, session)
+	})
+}
+
+// hangingResponse stops in the middle of a large message, until the client ends the stream.
+type hangingResponse struct {
+	http.ResponseWriter
+	request *http.Request
+}
+
+func (r hangingResponse) Write(data []byte) (int, error) {
+	// What the link carries in 1 s.
+	const sentBytes = 125_000
+	if len(data) <= sentBytes {
+		return r.ResponseWriter.Write(data)
+	}
+	r.ResponseWriter.Write(data[:sentBytes])
+	r.Flush()
+	<-r.request.Context().Done()
+	return sentBytes, r.request.Context().Err()
+}
+
+func (r hangingResponse) Flush() { r.ResponseWriter.(http.Flusher).Flush() }
+
+func TestServerThatHangsIsLeftAlthoughItAnswersOtherStreams(t *testing.T) {
+	for name, test := range map[string]struct {
+		transfer func(context.Context, *Client) error
+		// movesFor is the time from the start of the call to the last movement of its transfer.
+		movesFor time.Duration
+	}{
+		"before the reply": {transfer: func(ctx context.Context, client *Client) error {
+			return client.Delete(ctx, "/a")
+		}},
+		"within the reply": {transfer: download, movesFor: time.Second},
+		"after the upload": {transfer: upload, movesFor: largeValueBytes * byteTime},
+	} {
+		t.Run(name, func(t *testing.T) {
+			server := largeValueServer(new(atomic.Int32))
+			server.create = func(ctx context.Context, _ *quoratepb.CreateRequest) (*quoratepb.CreateResponse, error) {
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
+			server.remove = func(ctx context.Context, _ *quoratepb.DeleteRequest) (*quoratepb.DeleteResponse, error) {
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
+			slowEnsemble{server: server, hangs: true}.run(t, func(t *testing.T, client *Client, _ *fakeNetwork) {
+				connectWithoutCall(t, client)
+				inUse := client.pool.calls.current.inUse
+				go test.transfer(withinAMinute(t), client)
+				go func() {
+					for sleep(inUse, 50*time.Millisecond) == nil {
+						client.Get(inUse, "/small", Local)
+					}
+				}()
+				silence := timeOf(func() { <-inUse.Done() }) - test.movesFor
+				if (silence - client.stallTimeout).Abs() > 200*time.Millisecond {
+					t.Errorf("left after a silence of %v", silence)
+				}
+			})
+		})
+	}
+}
