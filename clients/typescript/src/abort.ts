@@ -3,11 +3,18 @@
 /** Longer timers of JavaScript expire at once. */
 export const TIMER_MAX_MS = 2 ** 31 - 1;
 
-/** Calls `callback` after `milliseconds`, which have no upper limit. Returns a function that stops the timer. */
-function startTimer(milliseconds: number, callback: () => void): () => void {
+/**
+ * Calls `callback` after `milliseconds`, which have no upper limit. Whenever the time is over, a positive result of
+ * `extensionMs` extends it. Returns a function that stops the timer.
+ */
+export function startTimer(milliseconds: number, callback: () => void, extensionMs?: () => number): () => void {
   let timer: ReturnType<typeof setTimeout>;
   const start = (remaining: number) => {
-    const onEnd = () => (remaining > TIMER_MAX_MS ? start(remaining - TIMER_MAX_MS) : callback());
+    const onEnd = () => {
+      const furtherMs = remaining > TIMER_MAX_MS ? remaining - TIMER_MAX_MS : (extensionMs?.() ?? 0);
+      if (furtherMs > 0) start(furtherMs);
+      else callback();
+    };
     timer = setTimeout(onEnd, Math.min(remaining, TIMER_MAX_MS));
   };
   start(milliseconds);
@@ -75,6 +82,8 @@ export async function sleep(milliseconds: number, signal?: AbortSignal): Promise
 export interface Limits {
   signals: readonly (AbortSignal | undefined)[];
   timeoutMs: number;
+  /** See {@link startTimer}. */
+  extensionMs?: () => number;
   /** Returns the reason of the signal after `timeoutMs`. */
   timeoutError: () => Error;
 }
@@ -82,7 +91,7 @@ export interface Limits {
 /** Runs `work` with a signal that aborts as soon as one of `signals` does, or after `timeoutMs`. */
 export async function runWithin<T>(limits: Limits, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const controller = new LinkedAbortController(limits.signals);
-  const stopTimer = startTimer(limits.timeoutMs, () => controller.abort(limits.timeoutError()));
+  const stopTimer = startTimer(limits.timeoutMs, () => controller.abort(limits.timeoutError()), limits.extensionMs);
   try {
     controller.signal.throwIfAborted();
     return await work(controller.signal);

@@ -65,7 +65,8 @@ export class Attempt {
 
   /** Time at which the server counts as stopped. A server that still answers earlier calls is only busy. */
   get stallsAt(): number {
-    return Math.max(this.startedAt, this.channel?.repliedAt ?? 0) + this.call.stallTimeoutMs;
+    const silentSince = Math.max(this.startedAt, this.channel?.repliedAt ?? 0, this.connection.transfers.movedAt);
+    return silentSince + this.call.stallTimeoutMs;
   }
 
   /** Returns the request with the options of this attempt. Two encoded messages in a row are read as one. */

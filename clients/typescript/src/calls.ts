@@ -12,7 +12,7 @@ import type { CallOptions, ReadOptions } from "./options.js";
 import { Consistency } from "./proto/quorate/v1/common_pb.js";
 import type { RequestIds } from "./request-ids.js";
 import { Retries } from "./retry.js";
-import { openStream } from "./stream.js";
+import { openStream, type StreamLimits } from "./stream.js";
 import type { CallKind, SentOptions, SessionCredential } from "./transport.js";
 import { toBytes, toWireEnum } from "./wire.js";
 
@@ -78,10 +78,10 @@ export class Calls {
     method: DescMethodServerStreaming<I, O>,
     message: MessageInitShape<I>,
     read: (reply: MessageShape<O>) => Iterable<T>,
-    options: ReadOptions & { isQuiet?: boolean },
+    options: ReadOptions & Pick<StreamLimits, "isQuiet" | "onConnection">,
   ): AsyncGenerator<T, void, undefined> {
     const { core } = this;
-    const { timeoutMs = core.timeoutMs, isQuiet } = options;
+    const { timeoutMs = core.timeoutMs, isQuiet, onConnection } = options;
     const sent = this.readOptions(options);
     let bound: State | undefined;
     const requests = async function* () {
@@ -92,7 +92,8 @@ export class Calls {
     const retries = new Retries({ deadline: performance.now() + timeoutMs, failFast: core.failFast, isBoundReplaced });
     const signals = [options.signal, core.closed, this.sessionClosed];
     const open = async (limit: AbortSignal) => {
-      const stream = { requests, read, signals: [limit, ...signals], silenceMaxMs: core.stallTimeoutMs, isQuiet };
+      const silenceMaxMs = core.stallTimeoutMs;
+      const stream = { requests, read, signals: [limit, ...signals], silenceMaxMs, isQuiet, onConnection };
       for (;;) {
         try {
           const items = openStream(core, method, stream);

@@ -12,12 +12,15 @@ import { Role } from "./proto/quorate/v1/common_pb.js";
 import { race } from "./race.js";
 import { Backoff } from "./retry.js";
 import { Silence } from "./silence.js";
+import type { TransferProgress } from "./transfer-progress.js";
 import type { Header, Transport } from "./transport.js";
 
 /** A connection to one server. */
 export interface Connection {
   readonly address: Address;
   readonly transport: Transport;
+  /** Postpones all waits for the server. */
+  readonly transfers: TransferProgress;
   /** Whether new calls can begin. */
   readonly isOpen: boolean;
   /** Closes the connection. Calls and streams on it fail. */
@@ -117,7 +120,7 @@ export class ConnectionManager {
         if (signal.aborted) connection.close();
         signal.throwIfAborted();
         this.#nextAddress = addresses.indexOf(connection.address) + 1;
-        this.silence = new Silence();
+        this.silence = new Silence(connection.transfers);
         this.#lookingSince = this.lastFailure = undefined;
         return (this.#current = connection);
       } catch (error) {

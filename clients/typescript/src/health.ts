@@ -5,6 +5,7 @@ import { hasReason, QuorateError } from "./errors.js";
 import { Latest } from "./latest.js";
 import type { Logger } from "./options.js";
 import { Backoff, isTransient, waitBeforeRetryMs } from "./retry.js";
+import type { TransferProgress } from "./transfer-progress.js";
 
 /** What a consumer shows may be out of date. */
 export interface Stale {
@@ -50,6 +51,10 @@ export class Upkeep implements Health {
   /** Time limit for the next confirmation. */
   #due = Infinity;
   #timer?: ReturnType<typeof setTimeout>;
+  /** Set while the consumer only waits for a message: how long that may take after a slow transfer. */
+  #messagePatienceMs?: number;
+  /** The slow transfers of the connection on which the consumer waits. */
+  transfers?: TransferProgress;
   #recoveredAt = Infinity;
   #failures = 0;
   invalid?: unknown;
@@ -80,16 +85,39 @@ export class Upkeep implements Health {
 
   /** A confirmation is due within this time. */
   expect(patienceMs = START_PATIENCE_MS): void {
+    this.#messagePatienceMs = undefined;
+    if (this.#isEarlier(patienceMs)) this.#setDue(patienceMs);
+  }
+
+  /** Like {@link Upkeep.expect}, but the time counts from the last slow transfer, and is at least the grace period. */
+  expectMessage(patienceMs: number): void {
     const waitMs = Math.max(patienceMs, GRACE_MS);
-    if (this.#hasEnded || !this.subject || this.#due <= performance.now() + waitMs) return;
+    if (!this.#isEarlier(waitMs)) return;
+    this.#messagePatienceMs = waitMs;
+    this.#setDue(waitMs);
+  }
+
+  /** Whether a wait of this length ends before the present time limit. */
+  #isEarlier(waitMs: number): boolean {
+    return performance.now() + waitMs < this.#due;
+  }
+
+  #setDue(waitMs: number): void {
+    if (this.#hasEnded || !this.subject) return;
     this.#due = performance.now() + waitMs;
     clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => {
-      const error = this.#error ?? this.#unconfirmed();
-      this.#hasWarned = true;
-      this.#publish(error);
-      this.logger.warn(`${this.subject} is not current, trying again: ${error.reason}: ${error.message}`);
-    }, waitMs);
+    this.#timer = setTimeout(() => this.#onDue(), waitMs);
+  }
+
+  #onDue(): void {
+    if (this.transfers && this.#messagePatienceMs !== undefined) {
+      const remainingMs = this.transfers.remainingMs(this.#messagePatienceMs);
+      if (remainingMs > 0) return this.#setDue(remainingMs);
+    }
+    const error = this.#error ?? this.#unconfirmed();
+    this.#hasWarned = true;
+    this.#publish(error);
+    this.logger.warn(`${this.subject} is not current, trying again: ${error.reason}: ${error.message}`);
   }
 
   /** A server has shown that the consumer is current. */

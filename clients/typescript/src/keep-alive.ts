@@ -1,5 +1,6 @@
 // Keep-alives: they tell the ensemble that a session is in use, and the client how long the session lives.
 
+import { startTimer, unlessAborted } from "./abort.js";
 import { now, sleepUntil } from "./clock.js";
 import type { Core } from "./core.js";
 import { QuorateError } from "./errors.js";
@@ -26,13 +27,15 @@ export async function* keepAlive(
   let sentAt = 0;
   /** `sentAt` of the last request with a reply. */
   let confirmedAt = 0;
-  let stallTimer: ReturnType<typeof setTimeout> | undefined;
+  let onReply: (() => void) | undefined;
+  let stopStallTimer: (() => void) | undefined;
   try {
     yield* openStream(core, SessionService.method.keepAlive, {
       signals,
       silenceMaxMs: timeoutMs,
-      async *requests({ token, signal, fail }) {
+      async *requests({ token, signal, fail, transfers }) {
         const onStall = () => fail(new QuorateError("CONNECTION_LOST", "the server has not replied to a keep-alive"));
+        const extensionMs = () => transfers.remainingMs(intervalMs);
         let newest = token;
         for (let session: SessionCredential | undefined = credential; !signal.aborted; session = undefined) {
           // A newer token is sent with the next request: a slow token function must not delay this one.
@@ -41,31 +44,35 @@ export async function* keepAlive(
             () => undefined,
           );
           const requestedAt = (sentAt = now());
-          clearTimeout(stallTimer);
+          stopStallTimer?.();
           // If the server does not reply, the last third of the timeout is left for another server.
-          stallTimer = setTimeout(onStall, intervalMs);
+          stopStallTimer = startTimer(intervalMs, onStall, extensionMs);
           const sent = newest;
           yield { session, token: sent === token ? undefined : sent };
           token = sent;
           await sleepUntil(requestedAt + intervalMs, signal);
           // The stream was opened again with a newer token, and has requests of its own.
           if (sentAt !== requestedAt) return;
-          // A reply can still be missing, because `stallTimer` stops while the machine is suspended. A late reply would
-          // count for the next request.
-          if (confirmedAt !== requestedAt) return onStall();
+          if (confirmedAt === requestedAt) continue;
+          // The stall timer may not have expired, because it stops while the machine is suspended.
+          if (extensionMs() <= 0) return onStall();
+          // The reply waits behind a slow transfer. If the next request were sent now, the reply would count for it.
+          await unlessAborted(new Promise<void>((resolve) => (onReply = resolve)), signal);
+          if (sentAt !== requestedAt) return;
         }
       },
       read({ state }) {
-        clearTimeout(stallTimer);
+        stopStallTimer?.();
         const end = errorOfState(state);
         if (end) throw end;
         // The server received the request after `sentAt`.
         confirmedAt = sentAt;
+        onReply?.();
         return [sentAt + timeoutMs];
       },
     });
   } finally {
-    clearTimeout(stallTimer);
+    stopStallTimer?.();
   }
 }
 

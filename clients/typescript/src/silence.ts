@@ -1,4 +1,6 @@
-// Silence: for how long requests have waited since the last reply of a server.
+// Silence: for how long requests have waited since the last reply of a server, or the last slow transfer.
+
+import { TransferProgress } from "./transfer-progress.js";
 
 export class Silence {
   #requests = 0;
@@ -7,12 +9,16 @@ export class Silence {
   /** The silence until `#since`. */
   #earlierMs = 0;
 
+  constructor(private readonly transfers = new TransferProgress()) {}
+
   /**
    * Times without a request do not count, so an idle connection is not silent. Several calls that time out one after
    * the other add up to one silence.
    */
   ms(now: number): number {
-    return this.#earlierMs + (this.#requests > 0 ? now - this.#since : 0);
+    const { movedAt } = this.transfers;
+    const earlierMs = movedAt > this.#since ? 0 : this.#earlierMs;
+    return earlierMs + (this.#requests > 0 ? now - Math.max(this.#since, movedAt) : 0);
   }
 
   onRequest(now: number): void {

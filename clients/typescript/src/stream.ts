@@ -7,6 +7,8 @@ import { LinkedAbortController, runWithin, unlessAborted } from "./abort.js";
 import type { Core } from "./core.js";
 import type { Connection } from "./connections.js";
 import { errorOfStatus, hasReason, QuorateError } from "./errors.js";
+import { TimeSlice } from "./time-slice.js";
+import type { TransferProgress } from "./transfer-progress.js";
 import type { Reply } from "./transport.js";
 import { toBytes } from "./wire.js";
 
@@ -18,36 +20,51 @@ export interface StreamHandle {
   signal: AbortSignal;
   /** Ends the stream as if the server had failed. */
   fail: (error: QuorateError) => void;
+  /** The slow transfers on the stream's connection. */
+  transfers: TransferProgress;
 }
 
-export interface StreamOptions<I extends DescMessage, O extends DescMessage, T> {
-  /** Returns the requests. They may continue until the stream ends. */
-  requests: (stream: StreamHandle) => AsyncIterable<MessageInitShape<I>>;
-  /** Returns the items of a reply. An error ends the stream as if the server had sent it. */
-  read: (reply: MessageShape<O>) => Iterable<T>;
+/** The conditions under which the client ends a stream. */
+export interface StreamLimits {
   /** The stream ends when one of them aborts. */
   signals: readonly (AbortSignal | undefined)[];
   /** Time without a reply after which the server counts as stopped. */
   silenceMaxMs: number;
+  /** Time for which the server may withhold a reply, before its silence counts. */
+  waitMs?: number;
+  /** Gets the transfers of the stream's connection, for waits of the caller. */
+  onConnection?: (transfers: TransferProgress) => void;
   /** Whether the first reply is due like that of a call, and later ones have no time limit. */
   isQuiet?: boolean;
+}
+
+export interface StreamOptions<I extends DescMessage, O extends DescMessage, T> extends StreamLimits {
+  /** Returns the requests. They may continue until the stream ends. */
+  requests: (stream: StreamHandle) => AsyncIterable<MessageInitShape<I>>;
+  /** Returns the items of a reply. An error ends the stream as if the server had sent it. */
+  read: (reply: MessageShape<O>) => Iterable<T>;
 }
 
 /** Opens a stream and returns the items of its replies. If the server cannot serve, the client leaves it. */
 export async function* openStream<I extends DescMessage, O extends DescMessage, T>(
   { pool, credentials, freshness, silenceAdvice }: Core,
   method: DescMethodStreaming<I, O>,
-  { requests, read, signals, silenceMaxMs, isQuiet }: StreamOptions<I, O, T>,
+  { requests, read, signals, silenceMaxMs, waitMs = 0, onConnection, isQuiet }: StreamOptions<I, O, T>,
 ): AsyncGenerator<T, void, undefined> {
   const connections = pool.lease();
   const controller = new LinkedAbortController(signals);
   const { signal } = controller;
   const failure = new AbortController();
+  let connection: Connection | undefined;
   const limits = {
     signals: [signal, failure.signal],
-    timeoutMs: silenceMaxMs,
+    timeoutMs: waitMs + silenceMaxMs,
+    extensionMs: () => connection!.transfers.remainingMs(silenceMaxMs),
     timeoutError: () =>
-      new QuorateError("CONNECTION_LOST", `the server has sent nothing for ${silenceMaxMs} ms${silenceAdvice}`),
+      new QuorateError(
+        "CONNECTION_LOST",
+        `the server has sent nothing for ${waitMs + silenceMaxMs} ms${silenceAdvice}`,
+      ),
   };
   let status: ConnectError | undefined;
   const receive = <R>(next: () => Promise<R>) =>
@@ -55,16 +72,16 @@ export async function* openStream<I extends DescMessage, O extends DescMessage, 
       freshness.recordFailure(failure);
       throw failure instanceof ConnectError ? errorOfStatus((status = failure)) : failure;
     });
-  let connection: Connection | undefined;
   let accepted: { token: string | undefined; openedAt: number } | undefined;
   try {
     connection = await unlessAborted(connections.get(), signal);
-    const { address, transport } = connection;
+    const { address, transport, transfers } = connection;
+    onConnection?.(transfers);
     const fail = (error: QuorateError) => failure.abort(error);
     // The transport would report an invalid request as a failure of the connection.
     const checked = async function* (token: string | undefined) {
       try {
-        for await (const request of requests({ token, signal, fail })) yield toBytes(method.input, request);
+        for await (const request of requests({ token, signal, fail, transfers })) yield toBytes(method.input, request);
       } catch (error) {
         // The Connect library throws errors of the stream into this generator.
         if (!(error instanceof QuorateError)) throw error;
@@ -86,9 +103,10 @@ export async function* openStream<I extends DescMessage, O extends DescMessage, 
     const opening = credentials.authorize(address, signal, open);
     const { replies, first } = await opening.finally(() => silence?.onEnd(performance.now()));
     if (isQuiet) limits.timeoutMs = Infinity;
+    const timeSlice = new TimeSlice();
     for (let reply = first; !reply.done; reply = await receive(() => replies.next())) {
       connections.onReply(connection, (reply.value as Reply).header);
-      yield* read(reply.value);
+      yield* timeSlice.share(read(reply.value));
     }
   } catch (error) {
     if (accepted && hasReason(error, "AUTH_FAILED")) {

@@ -6,7 +6,9 @@ import { hasReason, QuorateError } from "./errors.js";
 import { type Health, Upkeep } from "./health.js";
 import { WatchService } from "./proto/quorate/v1/watch_pb.js";
 import { Backoff, waitBeforeRetryMs } from "./retry.js";
-import { openStream } from "./stream.js";
+import { openStream, type StreamLimits } from "./stream.js";
+import { TimeSlice } from "./time-slice.js";
+import type { TransferProgress } from "./transfer-progress.js";
 import { WatchCursor, type WatchEvent, type WatchStart, type ZnodeEvent } from "./watch-cursor.js";
 
 export type { WatchEvent, WatchMark, ZnodeEvent } from "./watch-cursor.js";
@@ -39,7 +41,7 @@ export interface WatchOptions {
 export type OpenWatch = (
   core: Core,
   cursor: WatchCursor,
-  options: { signals: readonly (AbortSignal | undefined)[]; silenceMaxMs: number },
+  options: StreamLimits,
 ) => AsyncIterable<(WatchEvent | WatchStart)[]>;
 
 /** @internal Opens a watch that gets newer tokens while it is open. */
@@ -105,6 +107,7 @@ export async function* followZnode(
   // 0 also stands for the default.
   const intervalMs = progressIntervalMs === 0 ? PROGRESS_INTERVAL_MS : progressIntervalMs;
   const silenceMaxMs = Math.max(intervalMs, PROGRESS_INTERVAL_MIN_MS) * MISSED_INTERVALS_MAX;
+  const onConnection = (transfers: TransferProgress) => (upkeep.transfers = transfers);
   upkeep.expect();
   try {
     for (let failures = 0, waitMs = 0, hasStarted = false; ;) {
@@ -112,7 +115,7 @@ export async function* followZnode(
         await sleep(waitMs, controller.signal);
         cursor.requiresAccess = upkeep.rules.requireAccess === true;
         cursor.isLocal = upkeep.rules.allowStaleStart === true && !upkeep.hasWorked && failures > 0;
-        for await (const events of core.openWatch(core, cursor, { signals, silenceMaxMs })) {
+        for await (const events of core.openWatch(core, cursor, { signals, silenceMaxMs, onConnection })) {
           if (events.length > 0) failures = 0;
           hasStarted = true;
           upkeep.doubt = cursor.access.denied ? denied() : cursor.isLocal ? mayBeOld() : undefined;
@@ -120,8 +123,7 @@ export async function* followZnode(
           if (!cursor.access.denied && cursor.access.callerId !== 0n) upkeep.rules.requireAccess = true;
           yield events;
           if (cursor.isLocal && upkeep.hasWorked) throw mayBeOld();
-          // A large event on a thin link may still arrive after this time, so the client stays for a little longer.
-          upkeep.expect(silenceMaxMs * 0.75);
+          upkeep.expectMessage(silenceMaxMs * 0.75);
         }
         throw new QuorateError("CONNECTION_LOST", "the server ended the stream");
       } catch (cause) {
@@ -167,11 +169,12 @@ export class Watch implements AsyncIterableIterator<WatchEvent> {
     const { signal } = this.#closing;
     this.health = upkeep;
     signal.addEventListener("abort", () => upkeep.end());
+    const timeSlice = new TimeSlice();
     this.#events = (async function* () {
       try {
         for await (const events of followZnode(core, path, options, signal, upkeep)) {
           if (events[0]?.type !== "reset") upkeep.confirm();
-          yield* events;
+          yield* timeSlice.share(events);
         }
         upkeep.end();
       } catch (error) {

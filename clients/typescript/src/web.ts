@@ -10,8 +10,10 @@ import { ConnectTransport } from "./connect-transport.js";
 import { type Connection, type Dial, withinDialLimit } from "./connections.js";
 import { Core } from "./core.js";
 import type { ClientOptions } from "./options.js";
+import { monitorResponse } from "./reply-monitor.js";
 import { RequestIds } from "./request-ids.js";
 import { REFLECTION_PATH, REFLECTION_REQUEST, requireTenantSupport } from "./tenant-support.js";
+import { TransferProgress } from "./transfer-progress.js";
 import { subscribe } from "./watch.js";
 
 export * from "./common.js";
@@ -54,8 +56,11 @@ async function dialWeb(
   advice: string,
 ): Promise<Connection> {
   if (probe) await withinDialLimit(signal, (signal) => probe(address, signal), advice);
-  const transport = new ConnectTransport(createGrpcWebTransport({ baseUrl: address.url, fetch: fetchWithAdvice }));
-  return { address, transport, isOpen: true, close() {} };
+  const transfers = new TransferProgress();
+  const monitoredFetch: typeof fetch = async (input, init) =>
+    monitorResponse(await fetchWithAdvice(input, init), transfers);
+  const transport = new ConnectTransport(createGrpcWebTransport({ baseUrl: address.url, fetch: monitoredFetch }));
+  return { address, transport, transfers, isOpen: true, close() {} };
 }
 
 /** A browser does not tell a page why a request has failed. */

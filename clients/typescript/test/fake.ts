@@ -11,6 +11,7 @@ import { Core } from "../src/core.js";
 import type { ClientOptions } from "../src/options.js";
 import { Role } from "../src/proto/quorate/v1/common_pb.js";
 import { RequestIds } from "../src/request-ids.js";
+import { TransferProgress } from "../src/transfer-progress.js";
 import { openWatch } from "../src/watch.js";
 
 /** Adds the services of a server. All servers have the same. */
@@ -25,6 +26,7 @@ export function fakeClient(routes: Routes, count = 1, options: ClientOptions = {
     return {
       address,
       transport: new ConnectTransport(createRouterTransport(routes)),
+      transfers: new TransferProgress(),
       get isOpen() {
         return isOpen;
       },

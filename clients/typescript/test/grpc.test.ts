@@ -44,7 +44,13 @@ async function withAnswer(
   await once(session, "remoteSettings");
   const grpc = new GrpcSession(session, "server:1");
   const transport = { send: grpc.unary.bind(grpc), stream: grpc.stream.bind(grpc) };
-  const dial: Dial = async (address) => ({ address, transport, isOpen: true, close: ignore });
+  const dial: Dial = async (address) => ({
+    address,
+    transport,
+    transfers: grpc.transfers,
+    isOpen: true,
+    close: ignore,
+  });
   const core = new Core("server:1", {}, { dial, openWatch, hasTls: false });
   try {
     await work(grpc, new ZnodeClient(new Calls(core, RequestIds.forClient())), session);

@@ -116,6 +116,8 @@ export class Peer {
   readonly counts = { connections: 0, channels: 0, unary: 0 };
   /** If set, gets each Channel in place of {@link Peer.accept}. */
   onChannel?: (channel: PeerChannel) => void;
+  /** If set, gets each stream that is no Channel, and has to answer it. */
+  onRpc?: (stream: ServerHttp2Stream, path: string) => void;
   readonly #server = http2.createServer({ maxSessionMemory: 100 });
   readonly #opened = new EventEmitter();
   readonly #channels = on(this.#opened, "channel") as AsyncIterator<PeerChannel[], never>;
@@ -182,6 +184,7 @@ export class Peer {
       else this.#opened.emit("channel", channel);
       return;
     }
+    if (this.onRpc) return this.onRpc(stream, path);
     this.counts.unary++;
     stream.resume().respond({ "content-type": "application/grpc" }, { waitForTrailers: true });
     stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" }));

@@ -17,8 +17,8 @@ import { ErrorReason } from "../proto/quorate/v1/common_pb.js";
 import { ChannelOperationSchema, ChannelRequestSchema, ChannelResponseSchema } from "../proto/quorate/v1/session_pb.js";
 import type { ChannelOperation, ChannelReply } from "../proto/quorate/v1/session_pb.js";
 import { Queue } from "../queue.js";
+import type { TransferProgress } from "../transfer-progress.js";
 import { type Header, SHARED_BYTES_MAX } from "../transport.js";
-import { frame } from "./framing.js";
 import type { Rpc } from "./rpc.js";
 
 /**
@@ -42,6 +42,7 @@ const CLOSE_TIMEOUT_MS = 2_000;
 /** What a Channel needs from the connection that it belongs to. */
 export interface ChannelOwner {
   readonly freshness: Freshness;
+  readonly transfers: TransferProgress;
   /** Whether the connection accepts new streams. */
   isOpen(): boolean;
   /** Sends an attempt that this Channel has not sent, and will not send. */
@@ -99,9 +100,9 @@ export class Channel {
       (message) => this.#onMessage(message),
       (status) => this.#onEnd(status ?? new ConnectError("the server ended the Channel", Code.Unavailable)),
     );
-    rpc.stream.on("drain", this.flush);
+    rpc.requests.onDrain = this.flush;
     this.#write([create(ChannelOperationSchema)]);
-    this.#setTimer(PROBE_TIMEOUT_MS, () => this.#giveUpProbe());
+    this.#setTimer(PROBE_TIMEOUT_MS, () => this.#giveUpProbeIfLate());
   }
 
   #isProbing(): boolean {
@@ -133,7 +134,7 @@ export class Channel {
   /** Sends the waiting calls that the stream accepts, and closes the stream if it is of no more use. */
   readonly flush = (): void => {
     this.#isFlushScheduled = false;
-    while (this.#state === "open" && this.#nextToSend() && this.#acceptsData()) this.#sendBatch();
+    while (this.#state === "open" && this.#nextToSend() && this.rpc.requests.acceptsData) this.#sendBatch();
     const isDrained = !this.#sent.first && !this.#waiting.first && !this.owner.isOpen();
     const isDone = this.#state === "retired" && this.#lastAnsweredId === this.#lastSentId;
     if (!this.hasEnded && (isDrained || isDone)) this.#close();
@@ -144,11 +145,6 @@ export class Channel {
     const attempt = this.#waiting.first;
     if (!attempt || this.#lastAnsweredId === this.#lastSentId) return attempt;
     return this.#isLastSentLarge || isLarge(attempt) ? undefined : attempt;
-  }
-
-  #acceptsData(): boolean {
-    const { stream } = this.rpc;
-    return stream.writable && !stream.writableNeedDrain;
   }
 
   #sendBatch(): void {
@@ -188,7 +184,7 @@ export class Channel {
   }
 
   #write(operations: ChannelOperation[]): void {
-    this.rpc.stream.write(frame(toBinary(ChannelRequestSchema, create(ChannelRequestSchema, { operations }))));
+    this.rpc.requests.write(toBinary(ChannelRequestSchema, create(ChannelRequestSchema, { operations })));
   }
 
   #onMessage(message: Buffer): void {
@@ -227,7 +223,9 @@ export class Channel {
   }
 
   /** The stream stays open: if the server was only slow, the reply still arrives. */
-  #giveUpProbe(): void {
+  #giveUpProbeIfLate(): void {
+    const remainingMs = this.owner.transfers.remainingMs(PROBE_TIMEOUT_MS);
+    if (remainingMs > 0) return this.#setTimer(remainingMs, () => this.#giveUpProbeIfLate());
     this.#state = "overdue";
     this.owner.onProbe(false);
     this.#passOnWaiting();
@@ -243,7 +241,7 @@ export class Channel {
 
   #close(): void {
     this.#state = "ended";
-    this.rpc.stream.end();
+    this.rpc.requests.end();
     this.#setTimer(CLOSE_TIMEOUT_MS, () => this.rpc.cancel());
     this.#passOnWaiting();
   }

@@ -6,6 +6,7 @@ import type { ConnectError } from "@connectrpc/connect";
 import type { Attempt } from "../attempt.js";
 import type { Freshness } from "../freshness.js";
 import { SessionService } from "../proto/quorate/v1/session_pb.js";
+import type { TransferProgress } from "../transfer-progress.js";
 import type { CallKind } from "../transport.js";
 import { Channel, type ChannelOwner, fitsChannel } from "./channel.js";
 import type { GrpcSession } from "./session.js";
@@ -22,6 +23,10 @@ export class Channels implements ChannelOwner {
     private readonly session: GrpcSession,
     readonly freshness: Freshness,
   ) {}
+
+  get transfers(): TransferProgress {
+    return this.session.transfers;
+  }
 
   isOpen(): boolean {
     return this.session.isOpen;

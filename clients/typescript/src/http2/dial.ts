@@ -10,6 +10,7 @@ import type { Connection } from "../connections.js";
 import type { Freshness } from "../freshness.js";
 import { REFLECTION_PATH, REFLECTION_REQUEST, requireTenantSupport } from "../tenant-support.js";
 import { explain, readTlsOptions, type TlsOptions } from "../tls.js";
+import { TransferProgress } from "../transfer-progress.js";
 import { Channels } from "./channels.js";
 import { HttpProxy } from "./http-proxy.js";
 import { Rpc } from "./rpc.js";
@@ -91,6 +92,7 @@ async function start(address: Address, tcp: Socket, signal: AbortSignal, options
   return {
     address,
     transport: { send: (attempt) => channels.send(attempt), stream: grpc.stream.bind(grpc) },
+    transfers: grpc.transfers,
     get isOpen() {
       return grpc.isOpen;
     },
@@ -120,7 +122,7 @@ function awaitSettings(session: http2.ClientHttp2Session): Promise<void> {
 }
 
 async function checkTenants(session: http2.ClientHttp2Session, authority: string): Promise<void> {
-  const rpc = new Rpc(session, authority, REFLECTION_PATH, {});
+  const rpc = new Rpc(session, authority, REFLECTION_PATH, {}, new TransferProgress());
   rpc.stream.end(REFLECTION_REQUEST);
   await new Promise((resolve) => rpc.listen(() => undefined, resolve));
   requireTenantSupport(rpc.headers["grpc-status"], rpc.headers[":status"]);

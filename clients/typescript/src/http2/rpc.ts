@@ -6,7 +6,10 @@ import http2 from "node:http2";
 import { Code, ConnectError } from "@connectrpc/connect";
 
 import { readStatusDetails } from "../error-details.js";
+import { ReplyMonitor } from "../reply-monitor.js";
+import type { TransferProgress } from "../transfer-progress.js";
 import { MessageReader } from "./framing.js";
+import { RequestWriter } from "./request-writer.js";
 
 /** Codes for HTTP statuses of proxies that send no gRPC status. Other HTTP statuses count as a broken connection. */
 const CODES_BY_HTTP_STATUS: Record<number, Code> = {
@@ -21,6 +24,7 @@ type Headers = http2.IncomingHttpHeaders & http2.IncomingHttpStatusHeader;
 
 export class Rpc {
   readonly stream: http2.ClientHttp2Stream;
+  readonly requests: RequestWriter;
   /** Headers and trailers of the reply. The status is in either of them. */
   readonly headers: Headers = {};
   readonly #messages = new MessageReader();
@@ -29,7 +33,13 @@ export class Rpc {
   #isRejected = false;
 
   /** Throws a `ConnectError` if the session accepts no more streams. */
-  constructor(session: http2.ClientHttp2Session, authority: string, path: string, headers: Record<string, string>) {
+  constructor(
+    session: http2.ClientHttp2Session,
+    authority: string,
+    path: string,
+    headers: Record<string, string>,
+    transfers: TransferProgress,
+  ) {
     const common = { "content-type": "application/grpc", "user-agent": "quorate-typescript", te: "trailers" };
     try {
       this.stream = session.request({
@@ -46,6 +56,20 @@ export class Rpc {
       .on("response", (headers) => this.#onResponse(headers))
       .on("trailers", (trailers) => void Object.assign(this.headers, trailers))
       .on("error", (error: Error) => (this.#error ??= error));
+    this.requests = new RequestWriter(this.stream, transfers);
+    this.#monitorReplies(new ReplyMonitor(transfers));
+  }
+
+  /**
+   * The data of a watch that nobody reads occupies the link as well, but causes no event. Only `push`, by which a
+   * readable stream gets its data, shows each chunk when it arrives.
+   */
+  #monitorReplies(monitor: ReplyMonitor): void {
+    const push = this.stream.push.bind(this.stream);
+    this.stream.push = (chunk: Buffer | null) => {
+      if (chunk) monitor.onChunk(chunk);
+      return push(chunk);
+    };
   }
 
   /** Whether the call has ended because of a message that cannot be read. */

@@ -8,11 +8,12 @@ import type { MessageShape } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
 
 import type { Attempt } from "../attempt.js";
+import { TransferProgress } from "../transfer-progress.js";
 import type { Reply } from "../transport.js";
-import { frame } from "./framing.js";
 import { Rpc } from "./rpc.js";
 
 export class GrpcSession {
+  readonly transfers = new TransferProgress();
   #streams = 0;
 
   constructor(
@@ -30,7 +31,7 @@ export class GrpcSession {
 
   /** Begins an RPC. Throws a `ConnectError` if the session is not open. */
   open({ parent, name }: DescMethod, headers: Record<string, string>): Rpc {
-    return new Rpc(this.session, this.authority, `/${parent.typeName}/${name}`, headers);
+    return new Rpc(this.session, this.authority, `/${parent.typeName}/${name}`, headers, this.transfers);
   }
 
   /** Sends an attempt as a unary RPC. */
@@ -53,7 +54,8 @@ export class GrpcSession {
         else attempt.onStatus(status ?? new ConnectError("the reply has no message", Code.Internal));
       },
     );
-    rpc.stream.end(frame(attempt.encode()));
+    rpc.requests.write(attempt.encode());
+    rpc.requests.end();
   }
 
   /** See `Transport.stream`. */
@@ -73,8 +75,8 @@ export class GrpcSession {
       if (--this.#streams === 0) this.session.unref();
     });
     const send = async () => {
-      for await (const request of requests) rpc.stream.write(frame(request));
-      rpc.stream.end();
+      for await (const request of requests) rpc.requests.write(request);
+      rpc.requests.end();
     };
     send().catch((error: Error) => rpc.destroy(error));
     const receive = async function* () {

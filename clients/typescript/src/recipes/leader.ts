@@ -1,12 +1,14 @@
 // Leader: who leads an election, for clients that are no candidates.
 
-import { LinkedAbortController } from "../abort.js";
+import { LinkedAbortController, startTimer } from "../abort.js";
 import { Calls } from "../calls.js";
 import { explainOldServer, QuorateError } from "../errors.js";
 import { type Health, Upkeep } from "../health.js";
 import { dataJson, hex, type Json } from "../json.js";
 import type { ReadOptions } from "../options.js";
 import { LockService, type ObserveResponse } from "../proto/quorate/v1/lock_pb.js";
+import type { StreamLimits } from "../stream.js";
+import type { TransferProgress } from "../transfer-progress.js";
 import { fromWireData } from "../wire.js";
 import { Content } from "../znode.js";
 
@@ -46,7 +48,7 @@ export class Leader extends Content {
 export async function findLeader(
   calls: Calls,
   path: string,
-  options: ReadOptions,
+  options: ReadOptions & Pick<StreamLimits, "onConnection">,
   isWanted: (leader: Leader | undefined) => boolean = () => true,
 ): Promise<Leader | undefined> {
   const read = ({ holders: [first] }: ObserveResponse) => [
@@ -84,7 +86,7 @@ async function* leaders(
     for (;;) {
       upkeep.confirm();
       yield leader;
-      upkeep.expect(PATIENCE_MS);
+      upkeep.expectMessage(PATIENCE_MS);
       leader = await awaitOtherLeader(calls, path, leader, upkeep, following.signal);
     }
   } catch (error) {
@@ -102,20 +104,22 @@ async function awaitOtherLeader(
   upkeep: Upkeep,
   signal: AbortSignal,
 ): Promise<Leader | undefined> {
+  const onConnection = (transfers: TransferProgress) => (upkeep.transfers = transfers);
+  const extensionMs = () => upkeep.transfers!.remainingMs(QUIET_MAX_MS);
   for (;;) {
     const round = new LinkedAbortController([signal]);
-    let timer: ReturnType<typeof setTimeout> | undefined;
+    let stopTimer: (() => void) | undefined;
     try {
-      return await findLeader(calls, path, { signal: round.signal }, (leader) => {
+      return await findLeader(calls, path, { signal: round.signal, onConnection }, (leader) => {
         upkeep.confirm();
-        upkeep.expect(PATIENCE_MS);
-        timer ??= setTimeout(() => round.abort(), QUIET_MAX_MS);
+        upkeep.expectMessage(PATIENCE_MS);
+        stopTimer ??= startTimer(QUIET_MAX_MS, () => round.abort(), extensionMs);
         return JSON.stringify(leader) !== JSON.stringify(known);
       });
     } catch (error) {
       if (signal.aborted || !round.signal.aborted) await upkeep.recover(error, signal);
     } finally {
-      clearTimeout(timer);
+      stopTimer?.();
       round.detach();
     }
   }

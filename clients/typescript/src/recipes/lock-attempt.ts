@@ -111,7 +111,8 @@ export class LockAttempt {
       },
       read: (reply) => [reply],
       signals: [signal],
-      silenceMaxMs: waitMs + core.stallTimeoutMs,
+      silenceMaxMs: core.stallTimeoutMs,
+      waitMs,
     });
     let last: MessageShape<O> | undefined;
     for await (const reply of replies) last = reply;

@@ -1,0 +1,282 @@
+// The rules of "Slow links" in `docs/developing/client-libraries.md`. The peer plays the link: it passes a part of a
+// message on, and then the test lets time pass.
+
+import assert from "node:assert/strict";
+import type { ServerHttp2Stream } from "node:http2";
+import { test, type TestContext } from "node:test";
+import { setImmediate } from "node:timers/promises";
+
+import { now } from "../src/clock.js";
+import { ObserveResponseSchema } from "../src/proto/quorate/v1/lock_pb.js";
+import { ChannelResponseSchema, KeepAliveResponseSchema, SessionState } from "../src/proto/quorate/v1/session_pb.js";
+import { EventType, WatchResponseSchema } from "../src/proto/quorate/v1/watch_pb.js";
+import { GetResponseSchema, SetDataResponseSchema } from "../src/proto/quorate/v1/znode_pb.js";
+import { Session } from "../src/session.js";
+import { Client as WebClient } from "../src/web.js";
+import { Clock } from "./clock.js";
+import { header, stat } from "./fake.js";
+import { encode, ignore, Peer, type PeerChannel } from "./peer.js";
+
+/** What a link of 1 Mbit/s carries in a step of a transfer. */
+const STEP_BYTES = 31_250;
+const STEP_MS = 250;
+
+/** It takes 5 s on the link. With three addresses, the stall timeout is 3.3 s. */
+const LARGE = new Uint8Array(600_000);
+
+const A_MINUTE = { timeoutMs: 60_000 };
+
+class Link {
+  /** The streams that are no Channels, by the name of their method. */
+  readonly rpcs = new Map<string, ServerHttp2Stream>();
+
+  constructor(
+    readonly clock: Clock,
+    readonly peer: Peer,
+  ) {
+    peer.onRpc = (stream, path) => {
+      stream.respond({ "content-type": "application/grpc" }, { waitForTrailers: true });
+      stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" }));
+      this.rpcs.set(path.slice(path.lastIndexOf("/") + 1), stream);
+    };
+  }
+
+  /** Returns the latest stream of a method, as soon as there is one. */
+  async rpc(name: string): Promise<ServerHttp2Stream> {
+    while (!this.rpcs.has(name)) await setImmediate();
+    return this.rpcs.get(name)!;
+  }
+
+  async pass(milliseconds: number): Promise<void> {
+    await this.peer.settle();
+    this.clock.advance(milliseconds);
+    await this.peer.settle();
+  }
+
+  async download(stream: ServerHttp2Stream, bytes: Uint8Array): Promise<void> {
+    for (let start = 0; start < bytes.length; start += STEP_BYTES) {
+      await this.pass(STEP_MS);
+      assert.ok(stream.writable, `the client has ended the stream after ${start} bytes`);
+      stream.write(bytes.subarray(start, start + STEP_BYTES));
+    }
+    await this.peer.settle();
+  }
+
+  /** Each read of the paused stream opens its window. */
+  async upload(stream: ServerHttp2Stream, bytes: number): Promise<void> {
+    stream.pause();
+    let readBytes = 0;
+    while (readBytes < bytes) {
+      await this.pass(2 * STEP_MS);
+      assert.ok(stream.writable, `the client has ended the stream after ${readBytes} bytes`);
+      const chunk = stream.read() as Buffer | null;
+      readBytes += chunk?.length ?? 0;
+    }
+  }
+}
+
+async function start(context: TestContext) {
+  const clock = new Clock(context);
+  const peer = await Peer.start(context);
+  const client = peer.client({}, Array(3).fill(`127.0.0.1:${peer.port}`).join());
+  return { link: new Link(clock, peer), peer, client };
+}
+
+/** Returns the reply to the next call on a Channel, which is a `get`. */
+async function largeReply(channel: PeerChannel): Promise<Uint8Array> {
+  const [operation] = await channel.next();
+  const value = { id: operation!.id, result: { case: "get" as const, value: { data: LARGE, stat } } };
+  return encode(ChannelResponseSchema, { header: header(1n), items: [{ item: { case: "reply", value } }] });
+}
+
+const CREATED = encode(WatchResponseSchema, {
+  header: header(1n),
+  items: [{ item: { case: "created", value: { zxid: 1n } } }],
+});
+
+function changes(count: number, data: Uint8Array): Uint8Array {
+  const change = { zxid: 2n, type: EventType.CHANGED, path: "/a", stat, data };
+  const events = Array.from({ length: count }, (_, index) => ({ ...change, index }));
+  return encode(WatchResponseSchema, { header: header(2n), items: [{ item: { case: "events", value: { events } } }] });
+}
+
+const ALIVE = encode(KeepAliveResponseSchema, { header: header(1n), state: SessionState.ALIVE });
+
+const OPENED = { credential: { sessionId: 7n, secret: new Uint8Array(16) }, timeoutMs: 10_000 };
+
+test("a slow download happens once, and a probe and a short call wait behind it", async (context) => {
+  const { link, peer, client } = await start(context);
+  const read = client.get("/a", A_MINUTE);
+  const channel = await peer.open();
+  const reply = await largeReply(channel);
+  await link.download(channel.stream, reply.subarray(0, 2 * STEP_BYTES));
+  const write = assert.rejects(client.set("/b", "", { timeoutMs: 4_000 }), { reason: "TIMEOUT" });
+  await link.download(channel.stream, reply.subarray(2 * STEP_BYTES));
+  assert.equal((await read).data?.length, LARGE.length);
+  await write;
+  const next = client.get("/a");
+  await channel.answer();
+  await next;
+  assert.equal(peer.counts.connections, 1);
+  assert.equal(link.rpcs.size, 0);
+});
+
+test("a slow upload happens once", async (context) => {
+  const { link, peer, client } = await start(context);
+  const write = client.set("/a", LARGE, A_MINUTE);
+  const channel = await peer.open();
+  await link.upload(channel.stream, LARGE.length);
+  channel.stream.resume();
+  await channel.answer();
+  await write;
+  assert.equal(peer.counts.connections, 1);
+});
+
+test("unary calls behind a proxy wait for their slow transfers", async (context) => {
+  const { link, peer, client } = await start(context);
+  peer.onChannel = (channel) => channel.end({ "grpc-status": "12" });
+  const read = client.get("/a", A_MINUTE);
+  const download = await link.rpc("Get");
+  await link.download(download, encode(GetResponseSchema, { data: LARGE, stat }));
+  download.end();
+  await read;
+  const write = client.set("/a", LARGE, A_MINUTE);
+  const upload = await link.rpc("SetData");
+  await link.upload(upload, LARGE.length);
+  upload.resume().end(encode(SetDataResponseSchema, { stat }));
+  await write;
+  assert.equal(peer.counts.connections, 1);
+});
+
+test("a keep-alive waits behind a slow event, even while nobody reads the watch", async (context) => {
+  const { link, peer, client } = await start(context);
+  const started = client.watch("/a").start();
+  const watch = await link.rpc("Watch");
+  watch.write(CREATED);
+  await started;
+  const session = new Session(client.calls.core, OPENED, now() + OPENED.timeoutMs);
+  const keepAlive = await link.rpc("KeepAlive");
+  await link.download(watch, changes(1, LARGE));
+  assert.equal(session.state, "CONNECTED");
+  keepAlive.on("data", () => keepAlive.write(ALIVE));
+  for (let second = 0; second < 12; second++) await link.pass(1_000);
+  assert.equal(session.state, "CONNECTED");
+  assert.equal(peer.counts.connections, 1);
+});
+
+test("a watch and a followed leader stay current during a slow event", async (context) => {
+  const { link, peer, client } = await start(context);
+  const leaders = client.followLeader("/election");
+  const first = leaders.next();
+  const nobody = encode(ObserveResponseSchema, { header: header(1n) });
+  const firstObserve = await link.rpc("Observe");
+  firstObserve.write(nobody);
+  await first;
+  leaders.next().catch(ignore);
+  await link.pass(0);
+  const observe = await link.rpc("Observe");
+  observe.write(nobody);
+  const watch = client.watch("/a", { progressIntervalMs: 1_000 });
+  const event = watch.next();
+  const stream = await link.rpc("Watch");
+  stream.write(CREATED);
+  const message = changes(3, LARGE);
+  await link.download(stream, message.subarray(0, -1));
+  assert.equal(watch.health.stale, undefined);
+  assert.equal(leaders.health.stale, undefined);
+  assert.equal(await link.rpc("Observe"), observe);
+  stream.write(message.subarray(-1));
+  assert.equal((await event).value?.type, "changed");
+  assert.equal(peer.counts.connections, 1);
+});
+
+for (const sentBytes of [0, 4 * STEP_BYTES]) {
+  test(`a server that hangs after ${sentBytes} bytes is left, although it answers other streams`, async (context) => {
+    const { link, peer, client } = await start(context);
+    const read = client.get("/a", A_MINUTE);
+    const channel = await peer.open();
+    const reply = await largeReply(channel);
+    await link.download(channel.stream, reply.subarray(0, sentBytes));
+    peer.onChannel = (other) => other.serve();
+    for (let step = 0; step < 13; step++) {
+      await client.get("/b", { consistency: "local" });
+      await link.pass(STEP_MS);
+    }
+    assert.ok(channel.stream.writable);
+    link.clock.advance(100);
+    assert.equal((await read).text, "channel");
+    assert.equal(peer.counts.connections, 2);
+  });
+}
+
+test("a server that stops reading an upload is left", async (context) => {
+  const { link, peer, client } = await start(context);
+  const write = client.set("/a", LARGE, A_MINUTE);
+  const channel = await peer.open();
+  await link.upload(channel.stream, LARGE.length / 4);
+  await link.pass(3_300);
+  assert.ok(channel.stream.writable);
+  link.clock.advance(100);
+  (await peer.accept()).serve();
+  await write;
+  assert.equal(peer.counts.connections, 2);
+});
+
+test("a handler that waits for a minute keeps its watch and the session", async (context) => {
+  const { link, peer, client } = await start(context);
+  const session = new Session(client.calls.core, OPENED, now() + OPENED.timeoutMs);
+  const keepAlive = await link.rpc("KeepAlive");
+  keepAlive.on("data", () => keepAlive.write(ALIVE));
+  const watch = client.watch("/a");
+  const first = watch.next();
+  const stream = await link.rpc("Watch");
+  stream.write(Buffer.concat([CREATED, changes(2, new Uint8Array())]));
+  await first;
+  // More than the window of the stream.
+  stream.write(changes(3, LARGE));
+  for (let second = 0; second < 60; second++) await link.pass(1_000);
+  assert.equal(watch.health.stale, undefined);
+  assert.equal(session.state, "CONNECTED");
+  for (const index of [1, 2]) assert.equal(((await watch.next()).value as { index: number }).index, index);
+  assert.equal(peer.counts.connections, 1);
+});
+
+test("a handler that computes lets the event loop run between events that have arrived", async (context) => {
+  const { link, client } = await start(context);
+  const watch = client.watch("/a");
+  const started = watch.start();
+  const stream = await link.rpc("Watch");
+  stream.write(Buffer.concat([CREATED, changes(1_000, new Uint8Array())]));
+  await started;
+  await watch.next();
+  let hasLoopRun = false;
+  void setImmediate().then(() => (hasLoopRun = true));
+  for (let event = 0; event < 20; event++) {
+    link.clock.advance(10);
+    await watch.next();
+  }
+  assert.ok(hasLoopRun);
+});
+
+test("a browser's slow download happens once", async (context) => {
+  const clock = new Clock(context);
+  const trailers = Buffer.from("\x80\0\0\0\x10grpc-status: 0\r\n", "latin1");
+  const reply = Buffer.concat([encode(GetResponseSchema, { data: LARGE, stat }), trailers]);
+  let body: ReadableStreamDefaultController<Uint8Array> | undefined;
+  const fetch = context.mock.method(globalThis, "fetch", async () => {
+    const stream = new ReadableStream<Uint8Array>({ start: (controller) => void (body = controller) });
+    return new Response(stream, { headers: { "content-type": "application/grpc-web+proto" } });
+  });
+  const client = new WebClient("https://127.0.0.1:1", { timeoutMs: 3_000 });
+  context.after(() => client.close());
+  const read = client.get("/a", A_MINUTE);
+  while (!body) await setImmediate();
+  for (let start = 0; start < reply.length; start += STEP_BYTES) {
+    clock.advance(STEP_MS);
+    body.enqueue(reply.subarray(start, start + STEP_BYTES));
+    await setImmediate();
+    assert.equal(fetch.mock.callCount(), 1);
+  }
+  body.close();
+  assert.equal((await read).data?.length, LARGE.length);
+});
