@@ -1,6 +1,7 @@
 //! `Telemetry`: logging of servers and gateways; with the feature `otel` also traces.
 
 mod log_names;
+mod log_throttle;
 #[cfg(feature = "otel")]
 mod otlp;
 
@@ -14,8 +15,11 @@ use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::util::SubscriberInitExt as _;
 
-/// Must be stopped before the process ends, so that the last spans are sent.
+use self::log_throttle::LogThrottle;
+
+/// Must be stopped before the process ends, so that the last spans and counts of lines are sent.
 pub(crate) struct Telemetry {
+    throttle: LogThrottle,
     #[cfg(feature = "otel")]
     spans: Option<otlp::SpanSender>,
 }
@@ -30,21 +34,26 @@ impl Telemetry {
         let filter = log_names::parse_filter(level).with_context(|| {
             format!("log cannot be {level:?} (use a level such as info, or a list such as info,quorate=debug)")
         })?;
+        let throttle = LogThrottle::default();
+        tokio::spawn(throttle.clone().run());
+        let registry = tracing_subscriber::registry().with(throttle.clone());
         #[cfg(feature = "otel")]
         if let Some(collector) = otlp::choose_collector(collector) {
             let spans = otlp::SpanSender::new(&collector)?;
-            tracing_subscriber::registry().with(log_layer(format).with_filter(filter)).with(spans.layer()).init();
-            return Ok(Telemetry { spans: Some(spans) });
+            registry.with(log_layer(format).with_filter(filter)).with(spans.layer()).init();
+            return Ok(Telemetry { throttle, spans: Some(spans) });
         }
-        tracing_subscriber::registry().with(filter).with(log_layer(format)).init();
+        registry.with(filter).with(log_layer(format)).init();
         Ok(Telemetry {
+            throttle,
             #[cfg(feature = "otel")]
             spans: None,
         })
     }
 
-    /// Sends the remaining spans.
+    /// Logs how many lines were left out, and sends the remaining spans.
     pub(crate) async fn stop(self) {
+        self.throttle.end_interval();
         #[cfg(feature = "otel")]
         if let Some(spans) = self.spans {
             spans.stop().await;

@@ -120,7 +120,7 @@ impl Authentication {
     pub(super) fn new(authenticator: Authenticator, digests: Digests, handles: Arc<Handles>) -> Authentication {
         // Registers the metrics, so that they exist before the first call.
         handles.metrics.callers();
-        Authentication { authenticator, digests, handles, log_limiter: LogRateLimiter::default() }
+        Authentication { authenticator, digests, handles, log_limiter: LogRateLimiter::about_clients() }
     }
 }
 

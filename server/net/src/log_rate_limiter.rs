@@ -3,6 +3,7 @@
 
 use std::collections::HashMap;
 use std::net::IpAddr;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -16,17 +17,31 @@ const MESSAGES_MAX: usize = 256;
 /// Maximum number of different messages about one client address in an interval.
 const ADDRESS_MESSAGES_MAX: usize = 16;
 
+static SUPPRESSED_ABOUT_CLIENTS: AtomicU64 = AtomicU64::new(0);
+
+/// Returns the number of messages about clients that all limiters have suppressed since the last call.
+pub fn take_suppressed_about_clients() -> u64 {
+    SUPPRESSED_ABOUT_CLIENTS.swap(0, Ordering::Relaxed)
+}
+
 #[derive(Debug, Default)]
 pub struct LogRateLimiter {
     logged: Mutex<HashMap<String, Instant>>,
+    is_about_clients: bool,
 }
 
 impl LogRateLimiter {
+    /// Returns a limiter whose suppressed messages count in [`take_suppressed_about_clients`].
+    pub fn about_clients() -> LogRateLimiter {
+        LogRateLimiter { is_about_clients: true, ..LogRateLimiter::default() }
+    }
+
     /// Returns whether to log this message now. If so, suppresses it for the next [`INTERVAL`].
     pub fn allow(&self, message: String, now: Instant) -> bool {
         let mut logged = self.logged.lock();
         logged.retain(|_, at| now.duration_since(*at) < INTERVAL);
         if logged.len() >= MESSAGES_MAX || logged.contains_key(&message) {
+            self.count_suppressed();
             return false;
         }
         logged.insert(message, now);
@@ -41,7 +56,17 @@ impl LogRateLimiter {
         let is_counted =
             |(known, at): &(&String, &Instant)| known.starts_with(&prefix) && now.duration_since(**at) < INTERVAL;
         let count = self.logged.lock().iter().filter(is_counted).count();
-        count < ADDRESS_MESSAGES_MAX && self.allow(format!("{prefix}{message}"), now)
+        if count >= ADDRESS_MESSAGES_MAX {
+            self.count_suppressed();
+            return false;
+        }
+        self.allow(format!("{prefix}{message}"), now)
+    }
+
+    fn count_suppressed(&self) {
+        if self.is_about_clients {
+            SUPPRESSED_ABOUT_CLIENTS.fetch_add(1, Ordering::Relaxed);
+        }
     }
 }
 

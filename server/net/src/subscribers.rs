@@ -47,7 +47,12 @@ impl Default for Subscribers {
 impl Subscribers {
     pub fn new(max: usize, age_max: Option<Duration>) -> Subscribers {
         let max = max.min(Semaphore::MAX_PERMITS);
-        Subscribers { max, age_max, permits: Arc::new(Semaphore::new(max)), log_limiter: Arc::default() }
+        Subscribers {
+            max,
+            age_max,
+            permits: Arc::new(Semaphore::new(max)),
+            log_limiter: Arc::new(LogRateLimiter::about_clients()),
+        }
     }
 
     pub fn max(&self) -> usize {

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use futures_util::future::try_join_all;
 use http::Method;
 use quorate_client::{Access, Client};
 use quorate_tests::harness::{Server, ServerOptions, WAIT_MAX, wait};
@@ -58,4 +59,27 @@ async fn slow_requests_are_logged_with_their_api() {
     }
     assert_eq!((&requests[0]["resource"], &requests[0]["status"]), (&Value::from("znodes"), &Value::from(200)));
     assert!(requests[0]["request_id"].to_string().contains("slow-one"), "{requests:?}");
+}
+
+#[tokio::test]
+async fn flood_of_slow_requests_leaves_a_few_lines_and_a_count() {
+    const WRITES: usize = 500;
+    let arguments =
+        ["--slow-request-ms", &SLOW.as_millis().to_string(), "--log-format", "json"].map(str::to_owned).to_vec();
+    let mut server = Server::start_with(ServerOptions { arguments, allows_faults: true, ..ServerOptions::default() });
+    let client = Client::builder().addresses([server.address("grpc")]).request_timeout(WAIT_MAX).build();
+    client.sync().await.unwrap();
+    server.faults().slow_down(SLOW_SYNC, Duration::ZERO);
+    try_join_all((0..WRITES).map(|number| client.create(format!("/{number}"), "").send())).await.unwrap();
+    server.faults().repair_disk();
+    server.stop();
+
+    let log = server.log();
+    let events = log.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()["fields"].clone());
+    let summaries = events.filter(|it| it["message"] == "similar lines left out" && it["line"] == "slow request");
+    let left_out: u64 = summaries.map(|fields| fields["count"].as_u64().unwrap()).sum();
+    let logged = slow_requests(&server).len();
+    assert!((10..WRITES / 10).contains(&logged), "{logged} lines");
+    // The first request may have been slow as well.
+    assert!((WRITES..=WRITES + 1).contains(&(logged + left_out as usize)), "{logged} lines, and {left_out} more");
 }

@@ -28,7 +28,7 @@ impl Admission {
     pub fn new(connections_max: usize, shared: &Arc<Semaphore>, connection_bytes: Option<usize>) -> Admission {
         let own = Arc::new(Semaphore::new(connections_max.min(Semaphore::MAX_PERMITS)));
         let limits = [&own, shared].map(|permits| (Arc::clone(permits), permits.available_permits()));
-        Admission { limits, connection_bytes, log_limiter: LogRateLimiter::default() }
+        Admission { limits, connection_bytes, log_limiter: LogRateLimiter::about_clients() }
     }
 
     /// Returns `None`, and logs why, if the connection has to be closed.

@@ -114,7 +114,7 @@ impl Acceptor {
             configs: Arc::new(configs),
             permits: Arc::new(Semaphore::new(HANDSHAKES_MAX)),
             file_status,
-            log_limiter: Arc::default(),
+            log_limiter: Arc::new(LogRateLimiter::about_clients()),
         })
     }
 
