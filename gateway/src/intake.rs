@@ -3,6 +3,7 @@
 //! Invariant: a reader gets a known value only in place of one that it has received, and that is equal in every byte.
 
 use std::collections::HashMap;
+use std::fmt::Debug;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -19,12 +20,17 @@ const TENANT: &str = "from-servers";
 /// Time from a refused claim to the next one.
 const CLAIM_PAUSE: Duration = Duration::from_millis(100);
 
+/// Wide windows only save time, so they get at most half a share: a twelfth of the free memory.
+const WIDE_WINDOWS_DIVISOR: usize = 2;
+
 type ValuesByHash = Mutex<HashMap<u64, Weak<Kept>>>;
 
 pub(crate) struct Intake {
     flow: Flow,
     account: Account,
     values: Arc<ValuesByHash>,
+    /// Each wide window has a reference, so that this counts them.
+    wide_windows: Arc<()>,
 }
 
 struct Kept {
@@ -41,7 +47,7 @@ impl Intake {
         // It owes nothing, so it is never closed: the client library notices a server that stalls.
         let account = flow.open(None, |_| {});
         account.enter_tenant(&TenantName::new(TENANT).expect("the name is valid"));
-        Intake { flow: flow.clone(), account, values: Arc::default() }
+        Intake { flow: flow.clone(), account, values: Arc::default(), wide_windows: Arc::default() }
     }
 }
 
@@ -59,6 +65,15 @@ impl quorate_client::Intake for Intake {
                 tokio::time::sleep(CLAIM_PAUSE).await;
             }
         })
+    }
+
+    fn reserve_window(&self, bytes: usize) -> Option<Box<dyn Debug + Send + Sync>> {
+        let window = Arc::clone(&self.wide_windows);
+        let reserved_bytes = (Arc::strong_count(&window) - 1) * bytes;
+        if reserved_bytes > PROCESS.share() / WIDE_WINDOWS_DIVISOR {
+            return None;
+        }
+        Some(Box::new((window, PROCESS.admit(Use::Subscribers, bytes).ok()?)))
     }
 
     fn share(&self, value: &[u8]) -> Bytes {

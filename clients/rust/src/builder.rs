@@ -290,6 +290,7 @@ impl Builder {
         };
         let core = Arc::new(Core {
             watch_connections: new_pool(dialer.for_watches()),
+            wide_watch_connections: new_pool(dialer.clone()),
             channel_connections: new_pool(dialer),
             observed: Arc::clone(&observed),
             credentials: self.credentials,

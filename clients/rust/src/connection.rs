@@ -10,14 +10,17 @@ mod connector;
 mod dialer;
 mod handshake_probe;
 pub(crate) mod intake;
+mod message_scanner;
 mod proxy;
 mod race;
 mod response_check;
 mod standard_services;
 pub(crate) mod streaming;
 pub(crate) mod tls;
+pub(crate) mod transfer_monitor;
 
 use std::collections::BTreeMap;
+use std::fmt::Debug;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -30,8 +33,10 @@ use tokio::time::{Instant, timeout};
 use tonic::transport::Channel;
 
 use self::authorized_channel::{AuthorizedChannel, InProcess};
+use self::dialer::Dialed;
 use self::intake::Intake;
 use self::response_check::ResponseCheck;
+use self::transfer_monitor::TransferProgress;
 use crate::core::backoff::Backoff;
 use crate::core::observed_state::ObservedState;
 use crate::credentials::Credentials;
@@ -53,6 +58,9 @@ const LOOKING_MAX: Duration = Duration::from_secs(1);
 /// a near server that cannot serve would overtake the distant ones again and again.
 const DISTRUST: Duration = Duration::from_secs(60);
 
+/// With a round trip of this time, the narrow window of a gateway's watch allows only 6 MB/s.
+const DISTANT: Duration = Duration::from_millis(10);
+
 /// Time limit of health checks. A server answers them without its disk and the other servers.
 const HEALTH_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -64,6 +72,9 @@ const UNSENT: &str = "the request was not sent before the deadline: the client w
 #[derive(Debug)]
 pub(crate) struct Connection {
     grpc_channel: Channel,
+    pub(crate) transfers: TransferProgress,
+    /// Whether a narrow window would slow a stream down.
+    is_distant: bool,
     /// Takes the place of `grpc_channel` for all calls but the checks of the connection.
     in_process: Option<InProcess>,
     intake: Arc<OnceLock<Arc<dyn Intake>>>,
@@ -81,9 +92,11 @@ pub(crate) struct Connection {
 }
 
 impl Connection {
-    fn new(grpc_channel: Channel, address_index: usize, dialer: &Dialer) -> Connection {
+    fn new(dialed: Dialed, address_index: usize, dialer: &Dialer) -> Connection {
         Connection {
-            grpc_channel,
+            grpc_channel: dialed.channel,
+            transfers: dialed.transfers,
+            is_distant: dialer.record_round_trip(address_index, dialed.round_trip) >= DISTANT,
             address_index,
             in_process: dialer.in_process.clone(),
             intake: Arc::clone(&dialer.intake),
@@ -117,6 +130,13 @@ impl Connection {
                 Ok(AuthorizedChannel::new(channel, token, tenant, credentials, check, intake))
             }
         }
+    }
+
+    /// Returns a gateway's reservation for a watch with a wide window, if the server is distant and the gateway has the
+    /// memory.
+    pub(crate) fn reserve_wide_window(&self) -> Option<Box<dyn Debug + Send + Sync>> {
+        let intake = self.intake.get().filter(|_| self.is_distant)?;
+        intake.reserve_window(dialer::STREAM_WINDOW_BYTES as usize)
     }
 
     /// Returns the connection for calls without a token.

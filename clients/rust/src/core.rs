@@ -46,6 +46,8 @@ pub(crate) struct Core {
     /// For Channels. Calls without a Channel use the first of these connections.
     pub(crate) channel_connections: Arc<ConnectionPool>,
     pub(crate) watch_connections: Arc<ConnectionPool>,
+    /// For the watches of a gateway that have [reserved](Connection::reserve_wide_window) a wide window.
+    pub(crate) wide_watch_connections: Arc<ConnectionPool>,
     pub(crate) observed: Arc<ObservedState>,
     pub(crate) credentials: Credentials,
     /// Request ids of writes without a session; `None` if writes are not idempotent.
@@ -90,6 +92,7 @@ impl Core {
         Core {
             channel_connections: pool(&self.channel_connections),
             watch_connections: pool(&self.watch_connections),
+            wide_watch_connections: pool(&self.wide_watch_connections),
             observed: Arc::clone(&self.observed),
             credentials,
             ids: self.idempotent_writes.then(RequestIds::for_client).flatten(),
@@ -274,7 +277,9 @@ impl Core {
                 Reason::ConnectionLost | Reason::Unavailable => true,
                 // The token file was not read in time: see `authorize`.
                 Reason::Timeout if error.states_not_applied() => false,
-                Reason::Timeout | Reason::DeadlineExceeded => sent_at.elapsed() >= self.stall_timeout,
+                Reason::Timeout | Reason::DeadlineExceeded => {
+                    connection.transfers.silent_since(sent_at).elapsed() >= self.stall_timeout
+                }
                 _ => false,
             };
             if !server_may_have_failed || connections.check_health_for_other_callers(connection).await {

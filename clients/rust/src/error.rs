@@ -194,6 +194,19 @@ impl Error {
         self
     }
 
+    /// Explains a connection that has ended during a download. A server cannot tell its reason to a client that does not
+    /// read, because the reason would wait behind the unread data.
+    pub(crate) fn of_download(mut self) -> Error {
+        if self.0.reason == Reason::ConnectionLost {
+            self.0.message = format!(
+                "the download was cut off ({}). If you read it slowly, the server may have needed its memory: \
+                 `quorate status` then lists this client as closed for memory",
+                self.0.message
+            );
+        }
+        self
+    }
+
     /// Translates the path of the error.
     pub(crate) fn map_path(mut self, map: impl FnOnce(String) -> String) -> Error {
         self.0.path = self.0.path.take().map(map);

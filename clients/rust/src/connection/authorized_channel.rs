@@ -95,7 +95,7 @@ impl Service<Request<Body>> for AuthorizedChannel {
 
     fn call(&mut self, mut request: Request<Body>) -> CheckedResponse {
         if self.intake.is_some() {
-            // So a server bears with a thin client of the gateway, and does not close the connection of all for one.
+            // So a server that evicts one client of the gateway does not close the connection of all.
             request.headers_mut().insert("quorate-relayed", HeaderValue::from_static("1"));
         }
         if self.is_unordered {

@@ -8,6 +8,7 @@ use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, TryFutureExt as _};
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
+use tokio::time::Instant;
 use tonic::transport::{Channel, Endpoint};
 
 use super::address::{is_exposed, parse_address};
@@ -16,6 +17,7 @@ use super::connector::{Connector, Io};
 use super::handshake_probe::HandshakeProbe;
 use super::intake::Intake;
 use super::race::Race;
+use super::transfer_monitor::{TransferMonitor, TransferProgress};
 use crate::connection::standard_services;
 use crate::connection::tls::{self, Tls};
 use crate::error::root_cause;
@@ -23,9 +25,9 @@ use crate::error::root_cause;
 /// HTTP/2 window of a stream. The RPC `SessionService.Channel` at full speed on loopback needs about 100 KiB in flight;
 /// 1 MiB keeps a link of 1 Gbit/s busy if a round trip takes up to 8 ms. It also bounds the buffered data of an unread
 /// watch.
-const STREAM_WINDOW_BYTES: u32 = 1024 * 1024;
+pub(super) const STREAM_WINDOW_BYTES: u32 = 1024 * 1024;
 
-/// The window of a watch of a gateway, which buffers this much for each of its subscribers that waits or reads slowly.
+/// The usual window of a gateway's watch. The gateway buffers this much for each subscriber that waits or reads slowly.
 const INTAKE_WINDOW_BYTES: u32 = 64 * 1024;
 
 /// HTTP/2 window of a connection: the protocol's maximum, so that only the stream windows apply and an unread watch
@@ -42,6 +44,14 @@ const PING_INTERVAL: Duration = Duration::from_secs(10);
 /// Time to wait for the reply to a ping.
 const PING_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// A new HTTP/2 connection.
+pub(super) struct Dialed {
+    pub(super) channel: Channel,
+    pub(super) transfers: TransferProgress,
+    /// The time until the server's first frame.
+    pub(super) round_trip: Duration,
+}
+
 #[derive(Clone, Debug)]
 pub(crate) struct Dialer {
     addresses: Vec<String>,
@@ -55,6 +65,8 @@ pub(crate) struct Dialer {
     tls: Option<Tls>,
     /// One for each of the `addresses`.
     races: Arc<[Race]>,
+    /// The shortest round trip to each of the `addresses`. Longer ones include waits for a busy process.
+    round_trips: Arc<Mutex<Vec<Duration>>>,
     /// Whether connections to servers that ignore tokens fail.
     needs_token_support: bool,
 }
@@ -63,6 +75,7 @@ impl Dialer {
     pub(crate) fn new(addresses: Vec<String>, connector: Connector, tls: Option<Tls>, timeout: Duration) -> Dialer {
         Dialer {
             races: addresses.iter().map(|_| Race::new(timeout)).collect(),
+            round_trips: Arc::new(Mutex::new(vec![Duration::MAX; addresses.len()])),
             addresses,
             is_in_order: false,
             connector,
@@ -109,9 +122,16 @@ impl Dialer {
         is_exposed(address, self.tls.is_some()).then_some(address)
     }
 
+    /// Returns the shortest round trip to the address with this index, including the `measured` one.
+    pub(super) fn record_round_trip(&self, index: usize, measured: Duration) -> Duration {
+        let shortest = &mut self.round_trips.lock()[index];
+        *shortest = measured.min(*shortest);
+        *shortest
+    }
+
     /// Connects to the address with this index. The error is a message for users.
     /// The future is boxed, so that its code is not compiled again with each caller.
-    pub(crate) fn dial(&self, index: usize) -> BoxFuture<'_, Result<Channel, String>> {
+    pub(super) fn dial(&self, index: usize) -> BoxFuture<'_, Result<Dialed, String>> {
         Box::pin(async move {
             let address = self.address(index);
             let (host_and_port, is_encrypted) = parse_address(address)?;
@@ -125,7 +145,7 @@ impl Dialer {
             };
             let failure =
                 match self.connector.connect(host_and_port, is_encrypted, &self.races[index], &handshake).await {
-                    Ok(channel) => return Ok(channel),
+                    Ok(dialed) => return Ok(dialed),
                     Err(error) => error.to_string(),
                 };
             Err(format!("cannot connect to {address}: {}", refusal.get().unwrap_or(&failure)))
@@ -137,12 +157,14 @@ impl Dialer {
         host_and_port: &str,
         tls: Option<Tls>,
         mut io: Box<dyn Io>,
-    ) -> Result<Channel, Box<dyn std::error::Error + Send + Sync>> {
+    ) -> Result<Dialed, Box<dyn std::error::Error + Send + Sync>> {
         let scheme = if tls.is_some() { "https" } else { "http" };
         if let Some(tls) = tls {
             io = encrypt(tls, host_and_port, io).await?;
         }
         let (io, probe_result) = HandshakeProbe::new(io);
+        let transfers = TransferProgress::default();
+        let io = TransferMonitor::new(io, transfers.clone());
         // tonic reconnects on its own when a connection breaks. So its connector works only once: another server might
         // accept the next connection, with an older state than this server has sent.
         let once = Mutex::new(Some(io));
@@ -160,13 +182,15 @@ impl Dialer {
             .http2_max_concurrent_reset_streams(CANCELED_CALLS_MAX)
             .http2_keep_alive_interval(PING_INTERVAL)
             .keep_alive_timeout(PING_TIMEOUT);
+        let began = Instant::now();
         let channel = endpoint.connect_with_connector(connector).await.map_err(|error| root_cause(&error))?;
         // tonic does not wait for the server's first bytes, but only they show that the server works.
         probe_result.await.unwrap_or_else(|_| Err("the connection broke".to_owned()))?;
+        let round_trip = began.elapsed();
         if self.needs_token_support {
             standard_services::check_token_support(channel.clone()).await?;
         }
-        Ok(channel)
+        Ok(Dialed { channel, transfers, round_trip })
     }
 }
 

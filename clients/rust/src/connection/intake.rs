@@ -21,6 +21,12 @@ pub trait Intake: Send + Sync + 'static {
     /// of a Channel do not wait, because they answer many callers.
     fn admit(&self, bytes: usize) -> BoxFuture<'static, Box<dyn Send + Sync>>;
 
+    /// Reserves memory for a watch of a distant server, which may then send this much ahead. Without a reservation, the
+    /// watch has a narrow window.
+    fn reserve_window(&self, _bytes: usize) -> Option<Box<dyn fmt::Debug + Send + Sync>> {
+        None
+    }
+
     /// Returns equal bytes, which take the place of a large value.
     fn share(&self, value: &[u8]) -> Bytes;
 }

@@ -6,15 +6,15 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, Either};
 use quorate_proto::v1;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, timeout_at};
 
-use crate::core::Core;
 use crate::core::backoff::Backoff;
 use crate::core::request_ids::RequestIdGuard;
+use crate::core::{Core, TIMEOUT_MAX};
 use crate::session::clock;
 use crate::transport::channel::{Channel, may_wait_for_room};
 use crate::transport::operation::{self, WireOperation};
-use crate::transport::request::{FailedAttempt, Request, Response, after_doubt, no_reply_error};
+use crate::transport::request::{FailedAttempt, Request, Response, after_doubt, no_reply_error, stall_error};
 use crate::transport::{CallTransport, unary};
 use crate::{CallOptions, Client, Error, Reason, Span};
 
@@ -246,25 +246,26 @@ impl Client {
         if !is_write {
             operation::require_min_zxid(&mut operation, self.core.observed.min_zxid());
         }
-        let stall_timeout = match in_doubt && operation::is_large(&operation) {
-            true => self.core.large_write_stall_timeout(),
-            false => self.core.stall_timeout,
+        let stall_timeout = if !is_repeatable {
+            TIMEOUT_MAX
+        } else if in_doubt && operation::is_large(&operation) {
+            self.core.large_write_stall_timeout()
+        } else {
+            self.core.stall_timeout
         };
         let sent_at = Instant::now();
         let call = |channel| {
             let remaining = deadline.saturating_duration_since(Instant::now());
-            let attempt_timeout = if is_repeatable { remaining.min(stall_timeout) } else { remaining };
+            let transfers = &connection.transfers;
             let connections = self.core.call_connections();
             let mut operation = operation.clone();
             operation::state_doubt(&mut operation, began, in_doubt);
             let call = unary::call(connections, &connection, channel, operation, remaining);
             async move {
-                match timeout(attempt_timeout, call).await {
-                    Ok(outcome) => outcome.map_err(Error::from),
-                    Err(_) if Instant::now() < deadline => {
-                        Err(Error::new(Reason::ConnectionLost, "the server stopped replying"))
-                    }
-                    Err(_) => Err(no_reply_error()),
+                match timeout_at(deadline, transfers.unless_stalled(Instant::now(), stall_timeout, call)).await {
+                    Ok(Some(outcome)) => outcome.map_err(Error::from),
+                    Ok(None) if Instant::now() < deadline => Err(stall_error()),
+                    Ok(None) | Err(_) => Err(no_reply_error()),
                 }
             }
         };

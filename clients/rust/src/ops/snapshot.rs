@@ -186,7 +186,7 @@ impl Stream for Snapshot {
         }
         let next = match ready!(self.stream.get_mut().poll_message::<v1::SnapshotResponse>(context)).transpose() {
             Some(Ok(message)) => self.process_part(message.part),
-            Some(Err(status)) => Some(Err(status.into())),
+            Some(Err(status)) => Some(Err(Error::from(status).of_download())),
             None => {
                 Some(Err(Error::new(Reason::ConnectionLost, "the connection broke before the end of the snapshot")))
             }

@@ -71,7 +71,8 @@ impl<B: Batch> Streamed<B> {
                 }
                 Some(Err(status)) => {
                     self.has_ended = true;
-                    return Poll::Ready(Some(Err(self.client.root.remove_from_error(status.into()))));
+                    let error = Error::from(status).of_download();
+                    return Poll::Ready(Some(Err(self.client.root.remove_from_error(error))));
                 }
                 None => self.has_ended = true,
             }

@@ -51,6 +51,11 @@ pub(crate) fn no_reply_error() -> Error {
     Error::new(Reason::Timeout, "no reply before the deadline")
 }
 
+/// Returns the error of a request whose server was silent for the stall timeout.
+pub(crate) fn stall_error() -> Error {
+    Error::new(Reason::ConnectionLost, "the server stopped replying")
+}
+
 /// Returns the outcome of an attempt at a write, if an earlier attempt may have taken effect: all errors are then in
 /// doubt, also those in the reply to a multi.
 pub(crate) fn after_doubt(outcome: Result<(u64, WireReply), Error>) -> Result<(u64, WireReply), Error> {

@@ -1,6 +1,7 @@
 //! `WatchStream`: one or more watches on one gRPC stream, which is opened again when it breaks.
 
 use std::collections::VecDeque;
+use std::fmt::Debug;
 use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::Arc;
@@ -9,7 +10,7 @@ use std::time::Duration;
 use futures_channel::mpsc;
 use futures_util::{FutureExt as _, StreamExt as _};
 use quorate_proto::v1;
-use tokio::time::timeout;
+use tokio::time::Instant;
 
 use super::event::WatchEvent;
 use super::state::{Action, WatchState};
@@ -19,6 +20,7 @@ use crate::core::Core;
 use crate::core::backoff::Backoff;
 use crate::credentials::token::Token;
 use crate::health::Upkeep;
+use crate::transport::request::stall_error;
 use crate::{Error, Reason, Timeline};
 
 const PATH: &str = "/quorate.v1.WatchService/Watch";
@@ -40,6 +42,8 @@ pub(super) struct IndexedEvent {
 pub(super) struct WatchStream {
     core: Arc<Core>,
     connections: Arc<ConnectionManager>,
+    /// Present if `connections` are those with wide windows.
+    wide_window: Option<Box<dyn Debug + Send + Sync>>,
     watches: Vec<WatchState>,
     /// Id of each watch on the present stream.
     ids: Vec<u64>,
@@ -95,6 +99,7 @@ impl WatchStream {
     ) -> WatchStream {
         WatchStream {
             connections: core.watch_connections.lease(),
+            wide_window: None,
             core,
             ids: vec![0; watches.len()],
             watches,
@@ -138,7 +143,7 @@ impl WatchStream {
         }
         tokio::select! {
             biased;
-            received = next_message(&mut open.items, self.stall_timeout, &self.upkeep) => match received {
+            received = next_message(&mut open.items, &open.connection, self.stall_timeout, &self.upkeep) => match received {
                 Ok(message) => Box::pin(self.on_message(message)).await,
                 Err(error) => Box::pin(self.on_stream_end(&error)).await,
             },
@@ -160,6 +165,13 @@ impl WatchStream {
                 return;
             }
         };
+        if self.wide_window.is_none()
+            && let Some(reservation) = connection.reserve_wide_window()
+        {
+            self.wide_window = Some(reservation);
+            self.connections = self.core.wide_watch_connections.lease();
+            return;
+        }
         let channel = match connection.authorize(&self.core.credentials).await {
             Ok(channel) => channel,
             Err(error) => {
@@ -180,17 +192,17 @@ impl WatchStream {
             let _ = requests.try_send(create_request(create));
         }
         let opening = streaming::open(channel, PATH, None, outgoing.map(|request| *request));
-        match timeout(self.core.stall_timeout, opening).await {
-            Ok(Ok(items)) => {
+        match connection.transfers.unless_stalled(Instant::now(), self.core.stall_timeout, opening).await {
+            Some(Ok(items)) => {
                 let (first_token, newest_token) = (token.clone(), token);
                 self.stream = Some(OpenStream { connection, requests, items, next_id, first_token, newest_token });
             }
-            Ok(Err(status)) => {
+            Some(Err(status)) => {
                 let error = Error::from(status);
                 let has_newer_token = self.core.credentials.try_replace(token.as_ref(), &error).await;
                 self.on_failed_stream(&connection, &error, has_newer_token).await;
             }
-            Err(_) => {
+            None => {
                 let text = format!("the server did not start the watch within {:?}", self.core.stall_timeout);
                 self.change_stream(&connection, &Error::new(Reason::Timeout, text)).await;
             }
@@ -346,6 +358,7 @@ fn create_request(create: v1::WatchCreate) -> Box<v1::WatchRequest> {
 
 async fn next_message(
     items: &mut Responses,
+    connection: &Connection,
     stall_timeout: Duration,
     upkeep: &Upkeep,
 ) -> Result<v1::WatchResponse, Error> {
@@ -358,13 +371,13 @@ async fn next_message(
             }
             polled
         });
-        return match timeout(stall_timeout, receiving).await {
-            Ok(Ok(Some(message))) => Ok(message),
-            Ok(Ok(None)) => Err(Error::new(Reason::ConnectionLost, "the server ended the stream")),
-            Ok(Err(status)) => Err(status.into()),
-            // A large event on a thin link would take as long on another stream.
-            Err(_) if items.is_arriving_since(before) => continue,
-            Err(_) => Err(Error::new(Reason::ConnectionLost, "the server stopped replying")),
+        return match connection.transfers.unless_stalled(Instant::now(), stall_timeout, receiving).await {
+            Some(Ok(Some(message))) => Ok(message),
+            Some(Ok(None)) => Err(Error::new(Reason::ConnectionLost, "the server ended the stream")),
+            Some(Err(status)) => Err(status.into()),
+            // The server had to wait for the gateway's memory.
+            None if items.is_arriving_since(before) => continue,
+            None => Err(stall_error()),
         };
     }
 }

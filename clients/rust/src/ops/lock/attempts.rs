@@ -7,10 +7,11 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::connection::authorized_channel::AuthorizedChannel;
 use crate::connection::{Connection, ConnectionManager};
+use crate::core::TIMEOUT_MAX;
 use crate::core::execute::wait_before_retry;
 use crate::credentials::token::Token;
 use crate::ops::rpc::Reply;
-use crate::transport::request::no_reply_error;
+use crate::transport::request::{no_reply_error, stall_error};
 use crate::{Client, Error, Reason};
 
 /// What the copies of a call change.
@@ -93,21 +94,22 @@ impl<'a> Attempts<'a> {
         let channel = core.authorize(deadline, &connection).await?;
         *token = channel.token().cloned();
         let due = wait_until.max(Instant::now());
-        let leave_at = if effect == Effect::EachTime { deadline } else { deadline.min(due + core.stall_timeout) };
-        let error = match timeout_at(leave_at, call(channel, deadline - Instant::now())).await {
-            Ok(Ok((header, content))) => {
+        let stall_timeout = if effect == Effect::EachTime { TIMEOUT_MAX } else { core.stall_timeout };
+        let reply = connection.transfers.unless_stalled(due, stall_timeout, call(channel, deadline - Instant::now()));
+        let error = match timeout_at(deadline, reply).await {
+            Ok(Some(Ok((header, content)))) => {
                 connections.record_header(&connection, header.as_ref());
                 let zxid = header.map_or(0, |header| header.zxid);
                 return Ok(Answered { content, zxid, connection, token: token.take() });
             }
-            Ok(Err(status))
+            Ok(Some(Err(status)))
                 if status.code() == tonic::Code::Unimplemented && status.message().contains("LockService") =>
             {
                 Error::new(Reason::Unimplemented, "this server has no LockService: update the servers")
             }
-            Ok(Err(status)) => connection.mark_if_unapplied(status.into()),
-            Err(_) if leave_at < deadline => Error::new(Reason::ConnectionLost, "the server stopped replying"),
-            Err(_) => no_reply_error(),
+            Ok(Some(Err(status))) => connection.mark_if_unapplied(status.into()),
+            Ok(None) if Instant::now() < deadline => stall_error(),
+            Ok(None) | Err(_) => no_reply_error(),
         };
         core.on_failure_of(connections, &connection, due, &error).await;
         Err(if effect == Effect::None { error } else { error.of_sent_write() })

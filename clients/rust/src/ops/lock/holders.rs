@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{self, BoxStream, StreamExt as _};
 use quorate_proto::v1;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 use tonic::Status;
 
 use super::LockMode;
@@ -212,7 +212,8 @@ impl Follower {
             return Ok(Some(std::mem::take(&mut self.opened.insert(opened).content.1)));
         };
         let Client { core, root, .. } = &self.call.client;
-        let Ok(received) = timeout(SILENCE_MAX, next_message(stream)).await else {
+        let receiving = connection.transfers.unless_stalled(Instant::now(), SILENCE_MAX, next_message(stream));
+        let Some(received) = receiving.await else {
             self.opened = None;
             return Ok(None);
         };

@@ -18,6 +18,7 @@ use crate::connection::authorized_channel::AuthorizedChannel;
 use crate::connection::{Connection, streaming};
 use crate::core::backoff::Backoff;
 use crate::transport::operation::WireReply;
+use crate::transport::request::stall_error;
 use crate::{Error, Reason, SessionState};
 
 const PATH: &str = "/quorate.v1.SessionService/Channel";
@@ -191,9 +192,7 @@ async fn run_stream(
             () = connection.retired() => {
                 return StreamEnd::Lost(Error::new(Reason::ConnectionLost, "the connection broke"));
             }
-            () = detect_stall(shared) => {
-                return StreamEnd::Lost(Error::new(Reason::ConnectionLost, "the server stopped replying"));
-            }
+            () = detect_stall(shared, connection) => return StreamEnd::Lost(stall_error()),
             token = shared.credentials.next_token(newest_token.as_ref()) => {
                 shared.update(|state, deferred| state.renew_token(token.clone(), deferred));
                 newest_token = Some(token);
@@ -220,7 +219,7 @@ async fn detect_buffering_proxy(connection: &Connection) {
 }
 
 /// Returns when the server has owed a reply and sent nothing for the stall timeout. Its host or disk may have stalled.
-async fn detect_stall(shared: &Shared) {
+async fn detect_stall(shared: &Shared, connection: &Connection) {
     loop {
         let (since, has_unrepeatable_writes) = shared.state.lock().activity();
         let StallTimeout { mut normal, with_unrepeatable_writes, with_repeated_large_write } = shared.stall_timeout;
@@ -229,7 +228,7 @@ async fn detect_stall(shared: &Shared) {
         }
         // Without a pending reply, the next check is due after a full timeout. A request that is sent in the meantime
         // cannot have timed out by then.
-        let since = since.unwrap_or_else(Instant::now);
+        let since = connection.transfers.silent_since(since.unwrap_or_else(Instant::now));
         let until = since + if has_unrepeatable_writes { with_unrepeatable_writes.max(normal) } else { normal };
         if until <= Instant::now() {
             return;

@@ -10,7 +10,7 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{Stream, StreamExt as _};
 use quorate_proto::v1;
 use tokio::sync::Mutex;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
 use super::batch::Batch;
 use super::shared::Shared;
@@ -18,7 +18,7 @@ use super::state::is_keep_alive;
 use crate::connection::Connection;
 use crate::session::clock;
 use crate::transport::operation::{self, WireOperation, WireReply};
-use crate::transport::request::{after_doubt, no_reply_error};
+use crate::transport::request::{after_doubt, no_reply_error, stall_error};
 use crate::transport::unary;
 use crate::{Error, Header, Reason, SessionState, Timeline};
 
@@ -85,8 +85,9 @@ impl<'a> UnaryCalls<'a> {
 
     /// Limits the wait for the reply to a keep-alive request. Replies to other calls may come from other servers.
     async fn unless_stalled(&self, sending: impl Future<Output = Outcome>) -> Outcome {
-        let outcome = timeout(self.shared.stall_timeout.normal, sending).await;
-        outcome.unwrap_or_else(|_| Err(Error::new(Reason::ConnectionLost, "the server stopped replying")))
+        let stall_timeout = self.shared.stall_timeout.normal;
+        let outcome = self.connection.transfers.unless_stalled(Instant::now(), stall_timeout, sending).await;
+        outcome.unwrap_or_else(|| Err(stall_error()))
     }
 
     /// Returns the id of the call and its outcome. Fails if later calls must not be sent on this connection, or not
