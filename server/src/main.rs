@@ -53,6 +53,7 @@ fn main() -> ExitCode {
         Command::Serve(settings) => serve::serve(*settings),
         Command::DevCluster(options) => run_dev_cluster(options),
         Command::Gateway(options) => run_gateway(options, client),
+        Command::Client(command) if command.is_benchmark() => run_benchmark(quorate_cli::run(command, client)),
         Command::Client(command) => run_client(quorate_cli::run(command, client)),
         Command::OfflineExport(export, offline) => run_client(offline.run(export, client)),
         Command::Backups(command) => run_client(backups::run(command, client)),
@@ -64,10 +65,27 @@ fn main() -> ExitCode {
     }
 }
 
+/// Runs the command on this thread, and its connections on another one. So they go on answering pings and keeping
+/// sessions alive while the command's output blocks, as it does for a pager or a slow pipe.
 fn run_client(command: impl Future<Output = ExitCode>) -> ExitCode {
+    with_client_runtime(|runtime| {
+        std::thread::scope(|scope| {
+            let (_running, ended) = tokio::sync::oneshot::channel::<()>();
+            scope.spawn(|| runtime.block_on(ended));
+            runtime.handle().block_on(command)
+        })
+    })
+}
+
+/// Runs the command and its connections on one thread, so that no hand-off between threads adds to what it measures.
+fn run_benchmark(command: impl Future<Output = ExitCode>) -> ExitCode {
+    with_client_runtime(|runtime| runtime.block_on(command))
+}
+
+fn with_client_runtime(run: impl FnOnce(&tokio::runtime::Runtime) -> ExitCode) -> ExitCode {
     match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => {
-            let code = runtime.block_on(command);
+            let code = run(&runtime);
             // Dropping the runtime would wait for the thread that reads the token file. This thread can block, because
             // the file can be a pipe.
             runtime.shutdown_background();

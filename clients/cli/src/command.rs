@@ -168,6 +168,12 @@ pub enum Command {
 }
 
 impl Command {
+    /// Whether the command measures the times of its own requests.
+    #[must_use]
+    pub fn is_benchmark(&self) -> bool {
+        matches!(self, Command::Bench(_))
+    }
+
     /// Whether the command reads standard input. For a multi, this means its list of changes. A change in the
     /// list can also read its data there, but is not parsed yet.
     pub(crate) fn reads_stdin(&self) -> bool {
