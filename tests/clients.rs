@@ -11,6 +11,7 @@ mod program;
 mod reports;
 mod rust_proxies;
 mod shared_lock;
+mod slow_clients;
 mod vectors;
 
 use std::time::Duration;

@@ -25,7 +25,7 @@ declare -A remedies=(
 
 # The tests of real processes that need each tool, as a pattern for their names.
 languages='clients_of_all_languages|::libraries::|::misfortunes::'
-programs='^clients::(vectors|cut_downloads)::'
+programs='^clients::(vectors|cut_downloads|slow_clients)::(strict_)?'
 # shellcheck disable=SC2034
 declare -A tests_that_need=(
     [shell]='^(clients|cluster|compat)::'
@@ -39,7 +39,7 @@ declare -A tests_that_need=(
     [zookeeper-clients]='^compat::clients::(c|go|rust)_'
     [kerberos]='^compat::kerberos'
     [proxies]='work_through|::holders::.*prox|rust_proxies|^clients::vectors::'
-    [namespaces]='^compat::kerberos|^cluster::manual::|::(full_disk|small_volumes|libraries|namespaces)::|_a_pod_'
+    [namespaces]='^compat::kerberos|^cluster::manual::|::(full_disk|small_volumes|libraries|namespaces)::|_a_pod_|when_the_disk_fills'
 )
 tests_that_need[namespaces]+='|::(slow_links|partial_partitions|vanished_hosts)::|trouble::full_disk|_on_hosts_|process_1'
 

@@ -157,7 +157,7 @@ impl Default for Config {
 }
 
 impl Config {
-    /// The time for dead peers in the default of `flow`: two thirds of that of a server.
+    /// The read timeout in the default of `flow`: two thirds of that of a server.
     pub const DEAD_AFTER: Duration = Duration::from_secs(20);
 
     /// Returns the value of `body_bytes_max` for znodes with at most `data_bytes`: base64 makes data a third longer,

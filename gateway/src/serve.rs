@@ -17,6 +17,7 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use quorate_net::connections::admission::Admission;
 use quorate_net::connections::connection::{Connection, HTTP2_BYTES, PLAIN_BYTES, TLS_BYTES};
 use quorate_net::connections::listener;
+use quorate_net::connections::ping_timer::PingTimer;
 use quorate_net::connections::poll_when_woken::PollWhenWoken;
 use quorate_net::connections::probed::Probed;
 use quorate_net::connections::protocol_sniffer::{HttpVersion, ProtocolSniffer};
@@ -152,7 +153,6 @@ fn connection_builders(config: &Config) -> (http1::Builder, http2::Builder<Execu
         .pipeline_flush(false)
         .max_buf_size(head_bytes_max.max(16 * 1024));
     http2
-        .timer(TokioTimer::new())
         .keep_alive_interval(PING_INTERVAL)
         .keep_alive_timeout(PING_TIMEOUT)
         .max_concurrent_streams(config.http2_streams_max)
@@ -176,7 +176,7 @@ async fn serve_connection(Port { builders, routers, config }: &Port, stream: Tcp
             None => (Transport::Left(Probed::new(Io::Left(stream), prober)), None),
         };
         let header_timeout = if is_brief { BRIEF_MAX } else { config.header_timeout };
-        let stream = TimeoutStream::new(stream, header_timeout, config.flow.clone(), connection.clone());
+        let stream = TimeoutStream::new(stream, header_timeout);
         let (version, stream) = ProtocolSniffer::sniff(stream).await?;
         let (router, connection) = (routers.current(), connection.clone());
         let service = service_fn(move |mut request: http::Request<Incoming>| {
@@ -189,10 +189,12 @@ async fn serve_connection(Port { builders, routers, config }: &Port, stream: Tcp
             // A router is always ready.
             router.clone().call(RequestBody::wrap(request))
         });
-        let stream = TokioIo::new(stream);
         Some(match version {
-            HttpVersion::Http1 => Either::Left(Box::new(builders.0.serve_connection(stream, service))),
-            HttpVersion::Http2 => Either::Right(Box::new(builders.1.serve_connection(stream, service))),
+            HttpVersion::Http1 => Either::Left(Box::new(builders.0.serve_connection(TokioIo::new(stream), service))),
+            HttpVersion::Http2 => {
+                let (timer, stream) = PingTimer::watch(stream, PING_INTERVAL);
+                Either::Right(Box::new(builders.1.clone().timer(timer).serve_connection(TokioIo::new(stream), service)))
+            }
         })
     }));
     let Some(mut http) = opening.await.flatten() else { return };

@@ -5,16 +5,21 @@
 //! | `link`, `peer` | a client of each API that never retries, on a fast, thin or stalling link |
 //! | `stage` | a server with little memory, a separate gateway, and healthy clients beside a load |
 //! | `readers`, `writers` | clients that take or send large values |
+//! | `downloads`, `zookeeper_readers` | clients that pause keep their connections, unless others need what they hold |
+//! | `non_readers` | thousands of clients that never read |
 //! | `snapshots` | large writes wait for a snapshot, and locks do not |
 //! | `limit` | the limit of memory is true |
 
+mod downloads;
 mod limit;
 mod link;
+mod non_readers;
 mod peer;
 mod readers;
 mod snapshots;
 mod stage;
 mod writers;
+mod zookeeper_readers;
 
 use bytes::Bytes;
 use quorate_tests::harness::strict;

@@ -2,16 +2,12 @@
 //!
 //! Hyper's own time limit for request headers is too long for the first header, because it also limits how long a
 //! connection may be idle. And it starts only when the HTTP version is known.
-//!
-//! The pool hears of blocked writes, so that it also closes a dead client whose responses are too small for an account.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use quorate_net::connections::connection::Connection;
-use quorate_net::flow::{Account, Direction, Flow, Owed};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Sleep, sleep};
 
@@ -27,10 +23,6 @@ pub(crate) struct TimeoutStream {
     stream: Transport,
     /// Present until the first request header has arrived, or the client has turned out to use HTTP/2.
     opening: Option<Opening>,
-    flow: Flow,
-    connection: Connection,
-    /// Opened by the first write that blocks.
-    account: Option<(Account, Owed)>,
 }
 
 /// The beginning of a connection.
@@ -74,14 +66,9 @@ impl FirstBytes {
 
 impl TimeoutStream {
     /// Reads fail if the first request header has not arrived after `header_timeout`.
-    pub(crate) fn new(
-        stream: Transport,
-        header_timeout: Duration,
-        flow: Flow,
-        connection: Connection,
-    ) -> TimeoutStream {
+    pub(crate) fn new(stream: Transport, header_timeout: Duration) -> TimeoutStream {
         let opening = Opening { received: FirstBytes::Preface(PREFACE), timer: Box::pin(sleep(header_timeout)) };
-        TimeoutStream { stream, opening: Some(opening), flow, connection, account: None }
+        TimeoutStream { stream, opening: Some(opening) }
     }
 
     fn on_read(&mut self, bytes: &[u8]) {
@@ -90,20 +77,6 @@ impl TimeoutStream {
             Some(received) => opening.received = received,
             None => self.opening = None,
         }
-    }
-
-    fn on_write<T>(&mut self, written: Poll<T>) -> Poll<T> {
-        if written.is_pending() && self.account.is_none() {
-            let connection = self.connection.clone();
-            let account = self.flow.open(connection.peer(), move |_| connection.abort());
-            self.account = Some((account.clone(), account.owed(Direction::Leaving)));
-        }
-        if let Some((account, owed)) = &mut self.account {
-            // Bodies count their bytes. Here any write is enough progress.
-            account.moved(Direction::Leaving, written.is_ready().into());
-            owed.set(written.is_pending().into());
-        }
-        written
     }
 }
 
@@ -130,8 +103,7 @@ impl AsyncRead for TimeoutStream {
 
 impl AsyncWrite for TimeoutStream {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        let written = Pin::new(&mut self.stream).poll_write(context, bytes);
-        self.on_write(written)
+        Pin::new(&mut self.stream).poll_write(context, bytes)
     }
 
     fn poll_write_vectored(
@@ -145,8 +117,7 @@ impl AsyncWrite for TimeoutStream {
             let bytes = io::Write::write_vectored(&mut &mut joined[..bytes], slices)?;
             return self.poll_write(context, &joined[..bytes]);
         }
-        let written = Pin::new(&mut self.stream).poll_write_vectored(context, slices);
-        self.on_write(written)
+        Pin::new(&mut self.stream).poll_write_vectored(context, slices)
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -154,39 +125,17 @@ impl AsyncWrite for TimeoutStream {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        // An encrypted stream accepts bytes before it writes them, so a flush can block too.
-        let flushed = Pin::new(&mut self.stream).poll_flush(context);
-        self.on_write(flushed)
+        Pin::new(&mut self.stream).poll_flush(context)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        // An encrypted stream writes a last message, which can block too.
-        let shut_down = Pin::new(&mut self.stream).poll_shutdown(context);
-        self.on_write(shut_down)
+        Pin::new(&mut self.stream).poll_shutdown(context)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use quorate_net::threads::ApiThreads;
-    use tokio::io::{AsyncWriteExt, BufWriter, duplex};
-    use tokio::time::timeout;
-
     use super::*;
-
-    #[tokio::test(start_paused = true)]
-    async fn blocked_shutdown_times_out() {
-        let time_limit = Duration::from_secs(1);
-        // Like an encrypted stream, this one writes during the shutdown. The other end has no space for two bytes.
-        let (near_end, _far_end) = duplex(1);
-        let transport = Transport::Right(Box::new(BufWriter::new(near_end)));
-        let (flow, connection) = (Flow::new(time_limit), Connection::new(None, &Default::default()));
-        tokio::spawn(flow.clone().run(ApiThreads::start(0).unwrap()));
-        let mut stream = TimeoutStream::new(transport, time_limit, flow, connection.clone());
-        stream.write_all(b"ab").await.expect("the bytes are buffered");
-        let shut_down = timeout(2 * time_limit, connection.token().run_until_cancelled(stream.shutdown())).await;
-        assert!(shut_down.expect("the connection is aborted").is_none());
-    }
 
     #[test]
     fn empty_line_ends_the_first_header() {

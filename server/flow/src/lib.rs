@@ -3,7 +3,7 @@
 //!
 //! A message of up to [`FLOOR_BYTES`] never comes here. A larger one needs *room*, and waits until there is some. Freed
 //! room goes to the waiting tenant that holds least (`side`). While anything waits, holders that make no progress are
-//! closed, the largest first. Otherwise only dead peers are (`rule`).
+//! closed, the largest first. A reader is never closed while the server has enough memory (`rule`).
 #![no_std]
 
 extern crate alloc;

@@ -21,8 +21,6 @@ pub struct Traffic {
     pub owed_bytes: usize,
     /// The memory that the account has without room.
     pub floor_bytes: usize,
-    /// The peer is a gateway. It pauses while its client takes a large value, and notices a dead client itself.
-    pub is_relayed: bool,
     /// The peer takes much at once for a client of its own, so it may pause for as long as that client may need.
     pub reads_ahead: bool,
 }
@@ -53,7 +51,7 @@ impl Pace {
         self.is_behind = step_bytes < self.owed_bytes as u64;
         let is_to_blame = self.is_behind && self.was_its_turn && is_its_turn;
         self.silent_ms += elapsed_ms;
-        if !is_to_blame || traffic.is_relayed || moved_bytes - self.moved_bytes_at_life >= LIFE_BYTES_MIN {
+        if !is_to_blame || moved_bytes - self.moved_bytes_at_life >= LIFE_BYTES_MIN {
             (self.silent_ms, self.moved_bytes_at_life) = (0, moved_bytes);
         }
         self.stalled_ms += elapsed_ms;

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use core::cmp::Reverse;
 
 use crate::pace::{Pace, STALL_MS, Traffic};
-use crate::rule::{Cause, Debtor, choose};
+use crate::rule::{Cause, Debtor, Pressure, choose};
 use crate::side::{Claim, RoomId, Side, TenantUse, Verdict};
 use crate::{Direction, Tenant};
 
@@ -23,7 +23,8 @@ pub struct Pool<P> {
     accounts: BTreeMap<AccountId, P>,
     sides: [Side; 2],
     seen: [Seen; 2],
-    dead_ms: u64,
+    read_timeout_ms: u64,
+    is_process_full: bool,
     /// The sum of the times that the caller has reported.
     now_ms: u64,
     last_number: u64,
@@ -38,16 +39,23 @@ struct Seen {
 }
 
 impl<P> Pool<P> {
-    /// Each direction has `size_bytes`. A peer is dead after it has moved nothing for `dead_ms`.
-    pub fn new(size_bytes: usize, dead_ms: u64) -> Pool<P> {
+    /// Each direction has `size_bytes`. A request ends if nothing of it arrives for `read_timeout_ms`.
+    pub fn new(size_bytes: usize, read_timeout_ms: u64) -> Pool<P> {
         let (accounts, sides, seen) = Default::default();
-        let mut pool = Pool { accounts, sides, seen, dead_ms, now_ms: 0, last_number: 0 };
+        let mut pool =
+            Pool { accounts, sides, seen, read_timeout_ms, is_process_full: false, now_ms: 0, last_number: 0 };
         pool.set_size(size_bytes);
         pool
     }
 
     pub fn set_size(&mut self, size_bytes: usize) {
         self.sides.iter_mut().for_each(|side| side.size_bytes = size_bytes);
+    }
+
+    /// Says whether the process refuses new streams for lack of memory. Each stream keeps memory outside of the pool,
+    /// so readers are then evicted if they have taken nothing for the read timeout.
+    pub fn set_process_full(&mut self, is_full: bool) {
+        self.is_process_full = is_full;
     }
 
     pub fn open(&mut self, peer: P) -> AccountId {
@@ -173,17 +181,20 @@ impl<P> Pool<P> {
             let mut pace = seen.paces.get(&id).copied().unwrap_or_default();
             pace.observe(traffic, held_bytes > 0 || !waiters.contains(&id), elapsed_ms);
             unclaimed_bytes += if pace.is_stalled() { traffic.floor_bytes } else { 0 };
-            debtors.push(Debtor { id, held_bytes, pace });
+            debtors.push(Debtor { id, held_bytes, direction, pace });
         }
         *seen = Seen { at_ms: self.now_ms, paces: debtors.iter().map(|debtor| (debtor.id, debtor.pace)).collect() };
         if direction == Direction::Arriving {
             // A request that has arrived keeps its room until its reply, for which the peer has to read.
             let [arriving, leaving] = &self.seen;
             for (&id, &held_bytes) in side.holdings.iter().filter(|(id, _)| !arriving.paces.contains_key(id)) {
-                debtors.extend(leaving.paces.get(&id).map(|&pace| Debtor { id, held_bytes, pace }));
+                if let Some(&pace) = leaving.paces.get(&id) {
+                    debtors.push(Debtor { id, held_bytes, direction: Direction::Leaving, pace });
+                }
             }
         }
-        choose(debtors, side, unclaimed_bytes, self.dead_ms)
+        let pressure = Pressure { unclaimed_bytes, is_process_full: self.is_process_full };
+        choose(debtors, side, pressure, self.read_timeout_ms)
     }
 
     fn next_number(&mut self) -> u64 {

@@ -1,16 +1,22 @@
-//! The rule for who has to go.
+//! The eviction policy: which accounts a sweep closes.
+//!
+//! **A reader is evicted only in a shortage.** Its rate cannot tell whether it is alive, because its progress arrives
+//! in steps of a whole window: a handler that takes 10 ms for each event of 300 bytes opens a window of 1 MiB once in
+//! 35 s. Pings, TCP and the timeouts of sessions find the readers that are dead.
+//!
+//! A sender has no such steps, so a request that stops arriving ends after the read timeout.
 
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 
 use crate::pace::Pace;
 use crate::side::Side;
-use crate::{AccountId, FLOOR_BYTES};
+use crate::{AccountId, Direction, FLOOR_BYTES};
 
 /// Why an account is closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause {
-    /// The peer has moved next to nothing for the long timeout.
+    /// The peer has sent next to nothing of its request for the read timeout.
     Dead,
     /// The peer makes no progress, and others need the memory.
     Stalled,
@@ -34,37 +40,53 @@ impl Cause {
 pub(crate) struct Debtor {
     pub(crate) id: AccountId,
     pub(crate) held_bytes: usize,
+    /// The direction in which `pace` was measured.
+    pub(crate) direction: Direction,
     pub(crate) pace: Pace,
 }
 
-/// `unclaimed_bytes` is the memory that could not wait for room. It may take as much as the side before it counts as a
-/// shortage, and twice as much before progress is no excuse.
+/// The memory that clients take outside of their reservations.
+#[derive(Clone, Copy)]
+pub(crate) struct Pressure {
+    /// The memory that could not wait for a reservation, such as that of events. Once it exceeds the size of a
+    /// direction, we evict stalled clients. Above twice that size we also evict slow ones, the largest backlog first.
+    pub(crate) unclaimed_bytes: usize,
+    /// See [`crate::Pool::set_process_full`].
+    pub(crate) is_process_full: bool,
+}
+
 pub(crate) fn choose(
     mut debtors: Vec<Debtor>,
     side: &Side,
-    unclaimed_bytes: usize,
-    dead_ms: u64,
+    pressure: Pressure,
+    read_timeout_ms: u64,
 ) -> Vec<(AccountId, Cause)> {
-    let (mut missing_bytes, mut chosen) = (side.missing_bytes(), Vec::new());
-    let mut excess_bytes = unclaimed_bytes.saturating_sub(2 * side.size_bytes);
+    let mut missing_bytes = side.missing_bytes();
+    let mut excess_bytes = pressure.unclaimed_bytes.saturating_sub(2 * side.size_bytes);
+    let mut chosen = Vec::new();
+    let mut spared = Vec::new();
     debtors.retain(|debtor| debtor.pace.is_behind);
     debtors.sort_by_key(|debtor| Reverse(debtor.held_bytes));
-    debtors.retain(|Debtor { id, held_bytes, pace }| {
-        let is_in_the_way = missing_bytes > 0 && *held_bytes > 0 || unclaimed_bytes > side.size_bytes;
-        if pace.silent_ms >= dead_ms {
-            chosen.push((*id, Cause::Dead));
-        } else if pace.is_stalled() && is_in_the_way {
-            chosen.push((*id, Cause::Stalled));
+    for debtor in debtors {
+        let has_timed_out = debtor.pace.silent_ms >= read_timeout_ms;
+        let is_in_the_way = missing_bytes > 0 && debtor.held_bytes > 0
+            || pressure.unclaimed_bytes > side.size_bytes
+            || pressure.is_process_full && has_timed_out;
+        let cause = if has_timed_out && debtor.direction == Direction::Arriving {
+            Cause::Dead
+        } else if debtor.pace.is_stalled() && is_in_the_way {
+            Cause::Stalled
         } else {
-            return true;
-        }
-        missing_bytes = missing_bytes.saturating_sub(*held_bytes);
-        excess_bytes = excess_bytes.saturating_sub(pace.owed_bytes);
-        false
-    });
+            spared.push(debtor);
+            continue;
+        };
+        chosen.push((debtor.id, cause));
+        missing_bytes = missing_bytes.saturating_sub(debtor.held_bytes);
+        excess_bytes = excess_bytes.saturating_sub(debtor.pace.owed_bytes);
+    }
     // Readers that owe equally much probably share their values, which only the last of them frees.
-    debtors.sort_by_key(|debtor| Reverse(debtor.pace.owed_bytes));
-    for equals in debtors.chunk_by(|one, other| one.pace.owed_bytes == other.pace.owed_bytes) {
+    spared.sort_by_key(|debtor| Reverse(debtor.pace.owed_bytes));
+    for equals in spared.chunk_by(|one, other| one.pace.owed_bytes == other.pace.owed_bytes) {
         let owed_bytes = equals[0].pace.owed_bytes;
         for debtor in equals {
             if excess_bytes == 0 || owed_bytes <= FLOOR_BYTES {

@@ -13,6 +13,7 @@ use hyper::server::conn::{http1, http2};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use quorate_auth::Authenticator;
 use quorate_net::connections::connection::Connection;
+use quorate_net::connections::ping_timer::{PingTimer, Watched};
 use quorate_net::connections::poll_when_woken::PollWhenWoken;
 use quorate_net::connections::probed::Probed;
 use quorate_net::connections::protocol_sniffer::{HttpVersion, ProtocolSniffer};
@@ -60,8 +61,9 @@ impl Api {
     /// # Panics
     /// If the compiled-in protobuf descriptors are invalid.
     pub fn new(handles: Arc<Handles>, config: Config, snapshots: SnapshotDir<RealDisk>) -> Api {
-        let (started, reflection, snapshots) =
-            (Instant::now(), Reflection::new(), Arc::new(SnapshotFiles::new(snapshots, config.backup_label)));
+        let started = Instant::now();
+        let reflection = Reflection::new();
+        let snapshots = Arc::new(SnapshotFiles::new(snapshots, config.backup_label, handles.flow.read_timeout()));
         let (config, opened_sessions) = (Arc::new(config), OpenedSessions::default());
         Api {
             handles,
@@ -160,13 +162,16 @@ impl Api {
             () = shutdown.cancelled() => None,
         };
         let Some((version, io)) = sniffed else { return Ok(()) };
-        let (io, service) = (TokioIo::new(io), Service { router: self.router(connection.clone(), identities) });
+        let service = Service { router: self.router(connection.clone(), identities) };
         match version {
             HttpVersion::Http2 => {
-                self.serve_http(self.http2().serve_connection(io, service), connection, shutdown).await
+                let (timer, io) = PingTimer::watch(io, self.config.keepalive_interval);
+                self.serve_http(self.http2(timer).serve_connection(TokioIo::new(io), service), connection, shutdown)
+                    .await
             }
             // Boxed, so that the rare HTTP/1 connections do not enlarge the future of every connection.
             HttpVersion::Http1 => {
+                let io = TokioIo::new(io);
                 Box::pin(self.serve_http(self.http1().serve_connection(io, service), connection, shutdown)).await
             }
         }
@@ -199,11 +204,11 @@ impl Api {
         }
     }
 
-    fn http2(&self) -> http2::Builder<Executor> {
+    fn http2(&self, timer: PingTimer) -> http2::Builder<Executor> {
         let config = &self.config;
         let mut builder = http2::Builder::new(Executor);
         builder
-            .timer(TokioTimer::new())
+            .timer(timer)
             .max_concurrent_streams(config.concurrent_streams_max)
             // A client may cancel all its calls before the server has seen them. h2 allows only 20 by default.
             .max_pending_accept_reset_streams(config.concurrent_streams_max as usize)
@@ -308,7 +313,7 @@ trait HttpConnection: Future<Output = hyper::Result<()>> + Unpin {
 }
 
 impl<I: AsyncRead + AsyncWrite + Unpin + 'static> HttpConnection
-    for http2::Connection<TokioIo<ProtocolSniffer<I>>, Service, Executor>
+    for http2::Connection<TokioIo<Watched<ProtocolSniffer<I>>>, Service, Executor>
 {
     fn finish(self: Pin<&mut Self>) {
         self.graceful_shutdown();

@@ -1,7 +1,10 @@
 //! `ClusterService.Snapshot`: requests a snapshot from the replica, and sends its file in pieces, as fast as the client
 //! reads them.
 
-use std::sync::Arc;
+mod download_slots;
+
+use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::stream;
@@ -16,13 +19,14 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_stream::Stream;
 use tonic::Status;
 
+use self::download_slots::{DownloadSlots, Need, Slot};
 use super::convert::{self, ParsedRequest};
 use super::error::{self, Idempotency};
 use super::options::Call;
 use super::route;
 
-/// Maximum concurrent downloads. Each keeps a file open and reads the disk until its client has everything.
-const DOWNLOADS_MAX: usize = 4;
+/// Interval at which a download checks whether the disk needs the space of its file.
+const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The count in the footer of a backup that has its label. Earlier releases write 0 there, and do not read it.
 pub(super) const LABEL_COUNT: usize = 1;
@@ -34,16 +38,15 @@ pub(super) struct SnapshotFiles {
     dir: SnapshotDir<RealDisk>,
     /// See [`crate::Config::backup_label`].
     pub(super) label: u64,
-    download_permits: Arc<Semaphore>,
+    downloads: DownloadSlots<SnapshotFile>,
     restore_permit: Arc<Semaphore>,
 }
 
 /// A download in progress.
 struct SnapshotSender {
-    copy: SnapshotFile,
+    slot: Arc<Slot<SnapshotFile>>,
     sent_bytes: u64,
     inbox: Inbox,
-    _permit: OwnedSemaphorePermit,
 }
 
 /// The next part of a response stream.
@@ -54,11 +57,11 @@ enum Next {
 }
 
 impl SnapshotFiles {
-    pub(super) fn new(dir: SnapshotDir<RealDisk>, label: u64) -> SnapshotFiles {
+    pub(super) fn new(dir: SnapshotDir<RealDisk>, label: u64, read_timeout: Duration) -> SnapshotFiles {
         SnapshotFiles {
             dir,
             label,
-            download_permits: Arc::new(Semaphore::new(DOWNLOADS_MAX)),
+            downloads: DownloadSlots::new(read_timeout),
             restore_permit: Arc::new(Semaphore::new(1)),
         }
     }
@@ -75,14 +78,11 @@ impl SnapshotFiles {
     pub(super) async fn send(
         &self,
         inbox: &Inbox,
-        published: &Published,
+        published: &Arc<Published>,
         call: &Call,
         request: v1::SnapshotRequest,
     ) -> Result<impl Stream<Item = Result<v1::SnapshotResponse, Status>> + Send + use<>, Status> {
-        let permit = Arc::clone(&self.download_permits).try_acquire_owned().map_err(|_| {
-            let detail = format!("{DOWNLOADS_MAX} clients are already downloading a snapshot; try again later");
-            error::plain(&Error::new(Code::Throttled, detail))
-        })?;
+        let slot = self.downloads.acquire().map_err(|refused| error::plain(&refused))?;
         let parsed = ParsedRequest::new(LocalOp::Snapshot, request.options);
         let with_timeline = request.with_timeline;
         let request =
@@ -101,7 +101,9 @@ impl SnapshotFiles {
         let (bytes, znodes) = (copy.file_bytes(), copy.footer().counts[0]);
         let header = Some(route::reply_header(&published.header()));
         let head = v1::SnapshotHead { header, zxid: zxid.0, bytes, digest, znodes };
-        let sender = SnapshotSender { copy, sent_bytes: 0, inbox: inbox.clone(), _permit: permit };
+        slot.park(copy);
+        tokio::spawn(yield_disk_space(Arc::downgrade(&slot), self.dir.clone(), zxid, Arc::clone(published)));
+        let sender = SnapshotSender { slot, sent_bytes: 0, inbox: inbox.clone() };
         Ok(stream::try_unfold(Next::Head(head, sender), async |next| match next {
             Next::Head(head, sender) => Ok(Some((response(Part::Head(head)), Next::Piece(sender)))),
             Next::Piece(sender) => sender.next().await.map(Some),
@@ -112,10 +114,11 @@ impl SnapshotFiles {
 
 impl SnapshotSender {
     async fn next(mut self) -> Result<(v1::SnapshotResponse, Next), Status> {
-        let (zxid, mut copy) = (self.copy.header().position.zxid, self.copy);
+        let mut copy = self.slot.resume().map_err(|evicted| error::plain(&evicted))?;
+        let zxid = copy.header().position.zxid;
         let read = move || copy.next_piece().map(|piece| (piece, copy));
         let (piece, copy) = run_blocking(&self.inbox, zxid, read).await?;
-        self.copy = copy;
+        self.slot.park(copy);
         Ok(match piece {
             Some(piece) => {
                 self.sent_bytes += piece.len() as u64;
@@ -123,6 +126,28 @@ impl SnapshotSender {
             }
             None => (response(Part::End(v1::SnapshotEnd { bytes: self.sent_bytes })), Next::End),
         })
+    }
+}
+
+/// Evicts a paused download if the disk is nearly full, and only this download keeps its snapshot on the disk.
+async fn yield_disk_space(
+    slot: Weak<Slot<SnapshotFile>>,
+    dir: SnapshotDir<RealDisk>,
+    zxid: Zxid,
+    published: Arc<Published>,
+) {
+    while slot.upgrade().is_some_and(|slot| !slot.is_evicted()) {
+        tokio::time::sleep(DISK_CHECK_INTERVAL).await;
+        if !published.is_disk_low() {
+            continue;
+        }
+        let dir = dir.clone();
+        let is_purged = move || matches!(dir.read(zxid), Err(SnapshotError::NotFound(_)));
+        if tokio::task::spawn_blocking(is_purged).await.unwrap_or(false)
+            && let Some(slot) = slot.upgrade()
+        {
+            slot.evict_if_paused(Need::DiskSpace);
+        }
     }
 }
 

@@ -107,12 +107,10 @@ pub(super) fn relay(connection: &Connection, path: &str) {
     let _ = CLOSER.try_with(|closer| closer.replace(Some(relayed)));
 }
 
-/// Tells the account of the present call whether a gateway reads it, and how.
+/// Tells the account of the present call whether a gateway reads it ahead of its client.
 pub(super) fn describe_reader(account: &Account) {
-    let reader = CLOSER.try_with(|closer| closer.borrow().as_ref().map(|it| (it.is_relayed, it.reads_ahead)));
-    let (is_relayed, reads_ahead) = reader.ok().flatten().unwrap_or_default();
-    account.set_relayed(is_relayed);
-    account.set_reads_ahead(reads_ahead);
+    let reads_ahead = CLOSER.try_with(|closer| closer.borrow().as_ref().is_some_and(|closer| closer.reads_ahead));
+    account.set_reads_ahead(reads_ahead.unwrap_or(false));
 }
 
 /// Returns the part of `connection` that the present call has to itself: its stream, or all of it with HTTP/1.

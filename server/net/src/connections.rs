@@ -6,6 +6,7 @@ pub mod connection;
 pub mod descriptors;
 pub mod listener;
 pub mod listener_set;
+pub mod ping_timer;
 pub mod poll_when_woken;
 pub mod probed;
 pub mod protocol_sniffer;

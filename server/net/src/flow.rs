@@ -54,6 +54,7 @@ pub struct Flow(Arc<Shared>);
 struct Shared {
     state: Mutex<State>,
     spare_bytes: AtomicUsize,
+    read_timeout: Duration,
 }
 
 struct State {
@@ -66,22 +67,26 @@ struct State {
 }
 
 impl Flow {
-    /// A peer that owes bytes, and moves none for `dead_after`, is closed even if there is room.
-    pub fn new(dead_after: Duration) -> Flow {
-        Flow::with_size(SIZE_BYTES_MAX, dead_after)
+    /// A peer that sends nothing of a begun request for `read_timeout` is closed, even if there is room.
+    pub fn new(read_timeout: Duration) -> Flow {
+        Flow::with_size(SIZE_BYTES_MAX, read_timeout)
     }
 
     /// Each direction has `size_bytes_max`, or a share of the memory of the process if that is less.
-    pub fn with_size(size_bytes_max: usize, dead_after: Duration) -> Flow {
-        let dead_ms = dead_after.as_millis().try_into().unwrap_or(u64::MAX);
+    pub fn with_size(size_bytes_max: usize, read_timeout: Duration) -> Flow {
+        let read_timeout_ms = read_timeout.as_millis().try_into().unwrap_or(u64::MAX);
         let state = State {
-            pool: Pool::new(PROCESS.share().min(size_bytes_max), dead_ms),
+            pool: Pool::new(PROCESS.share().min(size_bytes_max), read_timeout_ms),
             size_bytes_max,
             wakers: BTreeMap::new(),
             held: [Use::Requests, Use::Queued].map(|kind| PROCESS.charge(kind, 0)),
             closings: Closings::default(),
         };
-        Flow(Arc::new(Shared { spare_bytes: spare_bytes(&state.pool).into(), state: Mutex::new(state) }))
+        Flow(Arc::new(Shared { spare_bytes: spare_bytes(&state.pool).into(), state: Mutex::new(state), read_timeout }))
+    }
+
+    pub fn read_timeout(&self) -> Duration {
+        self.0.read_timeout
     }
 
     /// How much may be charged for replies that could also wait. Takes no lock.
@@ -105,10 +110,11 @@ impl Flow {
                 (late_threads, late_ms) = (threads.catch_up(), 0);
             }
             let closed = self.change(|State { pool, .. }| {
+                pool.set_process_full(!PROCESS.has_room(Use::Downloads));
                 pool.excuse(SWEEP_MS - counted_ms);
                 pool.sweep(counted_ms, PROCESS.used(Use::Unsent), |peer, direction| peer.traffic(direction))
             });
-            // A connection counts once, although its socket and each of its streams can have an account.
+            // A connection counts once, although each of its streams can have an account.
             let mut addresses = BTreeSet::new();
             for (peer, cause) in closed {
                 if peer.address.is_none_or(|address| addresses.insert(address)) {

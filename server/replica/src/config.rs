@@ -22,6 +22,8 @@ pub struct Config {
     pub hash_seed: u64,
     /// Bytes of past changes from which watches can resume.
     pub history_bytes: usize,
+    /// See [`limits::READ_TIMEOUT_MS`].
+    pub read_timeout_ms: u64,
     /// Records between two snapshots.
     pub snapshot_records: u64,
     /// Bytes of log between two snapshots.
@@ -75,6 +77,7 @@ impl Config {
             incarnation,
             hash_seed: incarnation,
             history_bytes: limits::HISTORY_BYTES,
+            read_timeout_ms: limits::READ_TIMEOUT_MS,
             snapshot_records: limits::SNAPSHOT_RECORDS,
             snapshot_bytes: limits::SNAPSHOT_BYTES,
             check_pause_ms: limits::CHECK_PAUSE_MS,

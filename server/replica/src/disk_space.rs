@@ -57,7 +57,7 @@ impl DiskSpace {
         self.level() >= SpaceLevel::Low
     }
 
-    fn is_low(&self) -> bool {
+    pub(crate) fn is_low(&self) -> bool {
         self.level() >= SpaceLevel::Short
     }
 

@@ -113,6 +113,12 @@ pub const REFUSAL_MARGIN_MS: u64 = 250;
 /// Maximum number of concurrent streams of trees and initial states. Each pins the znodes that change meanwhile.
 pub const STREAMED_TREES_MAX: usize = 64;
 
+/// Maximum number of further streams, whose clients read slowly. Each open view makes the reading of older ones slower.
+pub const SLOW_STREAMED_TREES_MAX: usize = 1_024;
+
+/// Default of the time for which the reader of a tree may pause even though others wait for its view, in milliseconds.
+pub const READ_TIMEOUT_MS: u64 = 30_000;
+
 /// Maximum bytes of old znode versions that one streamed tree pins. Above it, the stream is aborted.
 pub const PINNED_BYTES_MAX: usize = 64 * 1024 * 1024;
 

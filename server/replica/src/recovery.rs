@@ -190,7 +190,11 @@ impl Recovery {
         let zab = Zab::new(zab_config, durable_state);
         let watches = Watches::new(
             self.watch_history,
-            WatchConfig { hash_seed: self.config.hash_seed, ..WatchConfig::default() },
+            WatchConfig {
+                hash_seed: self.config.hash_seed,
+                read_timeout_ms: self.config.read_timeout_ms,
+                ..WatchConfig::default()
+            },
         );
         let mut replica = Replica::new(self.config, zab, self.tree, snapshot_zxid, watches);
         if let Some(source) = copied_from {

@@ -91,6 +91,10 @@ pub(crate) struct WatchConfig {
     pub(crate) zookeeper_max: usize,
     /// Maximum number of views that stay open for fast readers, and of trees that are streamed to one outbox.
     pub(crate) views_max: usize,
+    /// Maximum number of further views for slow readers.
+    pub(crate) slow_views_max: usize,
+    /// See [`limits::READ_TIMEOUT_MS`].
+    pub(crate) read_timeout_ms: u64,
     /// Maximum number of bytes that one view pins.
     pub(crate) pinned_bytes_max: usize,
     /// Bytes that one slice emits. Also the maximum that an outbox gets in slices before its client reads.
@@ -119,6 +123,8 @@ impl Default for WatchConfig {
             streaming_max: limits::WATCHES_PER_OUTBOX_MAX,
             zookeeper_max: ZOOKEEPER_WATCHES_PER_OUTBOX_MAX,
             views_max: limits::STREAMED_TREES_MAX,
+            slow_views_max: limits::SLOW_STREAMED_TREES_MAX,
+            read_timeout_ms: limits::READ_TIMEOUT_MS,
             pinned_bytes_max: limits::PINNED_BYTES_MAX,
             slice_bytes: limits::SLICE_BYTES,
             slice_items: limits::SLICE_ITEMS,
@@ -328,7 +334,7 @@ impl Watches {
     pub(crate) fn tick(&mut self, tree: &Tree, now: Now, out: &mut Effects) {
         self.live.set_time(now.monotonic_ms);
         self.mark_progress(tree, out);
-        self.update_turns(now.monotonic_ms);
+        self.update_turns(now.monotonic_ms, out);
         self.fanout.tick();
     }
 

@@ -171,7 +171,6 @@ impl DeliveryQueue {
             self.tenant().inspect(|tenant| account.enter_tenant(tenant));
             let mut state = self.state.lock();
             state.is_relayed = connection.is_none();
-            account.set_relayed(state.is_relayed);
             state.counted = Some((account.owed(Leaving), account.charge(Leaving, 0)));
             Binding { account, driver, connection }
         });
@@ -189,7 +188,7 @@ impl DeliveryQueue {
     /// Frees the memory of a client that the pool has closed.
     fn dismiss(&self, cause: Cause) {
         let detail = match cause {
-            Cause::Dead => "the client has not read its data for read_timeout_ms; connect again",
+            Cause::Dead => "the rest of a request did not arrive within read_timeout_ms; connect again",
             Cause::Stalled | Cause::Overrun => {
                 "the server has no memory for what the client has not read yet; connect again"
             }

@@ -279,6 +279,7 @@ impl Driver {
             self.takeover = TakeoverView::of(&self.replica, leads);
             self.handles.published.set_takeover(self.takeover.clone());
         }
+        self.handles.published.set_disk_low(self.replica.workload().is_disk_low());
         self.handles.published.set(status.role, status.epoch, status.applied, self.replica.tree().timeline(), is_ready);
     }
 

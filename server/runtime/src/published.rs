@@ -49,6 +49,7 @@ pub struct Published {
     has_tenants: AtomicBool,
     takeover: watch::Sender<TakeoverView>,
     has_failing_relays: AtomicBool,
+    is_disk_low: AtomicBool,
     /// Why this server cannot connect to each of the others. Under its own id: why they cannot connect to it.
     connection_failures: RwLock<BTreeMap<ServerId, ConnectionFailure>>,
 }
@@ -64,6 +65,7 @@ impl Published {
             has_tenants: AtomicBool::new(false),
             takeover: watch::Sender::new(TakeoverView::WITHOUT_TAKEOVER),
             has_failing_relays: AtomicBool::new(false),
+            is_disk_low: AtomicBool::new(false),
             connection_failures: RwLock::default(),
         }
     }
@@ -117,6 +119,17 @@ impl Published {
     /// Whether this server should relay its clients to ZooKeeper, and cannot.
     pub fn has_failing_relays(&self) -> bool {
         self.has_failing_relays.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_disk_low(&self, is_low: bool) {
+        if is_low != self.is_disk_low() {
+            self.is_disk_low.store(is_low, Ordering::Relaxed);
+        }
+    }
+
+    /// Whether this server's disk is full, or nearly so.
+    pub fn is_disk_low(&self) -> bool {
+        self.is_disk_low.load(Ordering::Relaxed)
     }
 
     pub fn set_connection_failure(&self, server: ServerId, failure: Option<ConnectionFailure>) {

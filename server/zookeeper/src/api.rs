@@ -10,6 +10,7 @@ use futures_util::future::BoxFuture;
 use quorate_auth::{Authenticator, TokenError};
 use quorate_jute::frame;
 use quorate_net::connections::connection::Connection;
+use quorate_net::connections::listener;
 use quorate_net::connections::poll_when_woken::PollWhenWoken;
 use quorate_net::connections::time_shared;
 use quorate_net::flow::FLOOR_BYTES;
@@ -84,7 +85,7 @@ impl Api {
             connections: Arc::default(),
             server_info,
             authenticator: Authenticator::disabled(),
-            log_limiter: LogRateLimiter::default(),
+            log_limiter: LogRateLimiter::about_clients(),
             large_reports: Background::new(),
             gate: Gate::open(),
         };
@@ -155,7 +156,7 @@ impl Api {
                 && let Some(io) = accept_if_required(tls, stream, &shutdown).await
             {
                 let identities = matches!(io, Io::Right(_)).then(|| subject::identities(&io));
-                api.serve(io, connection, identities, shutdown).await;
+                api.serve_with(io, connection, identities, shutdown, allow_pause).await;
             }
         })
     }
@@ -169,6 +170,18 @@ impl Api {
         connection: Connection,
         tls_identities: Option<Vec<Identity>>,
         shutdown: CancellationToken,
+    ) {
+        self.serve_with(io, connection, tls_identities, shutdown, |_, _| {}).await;
+    }
+
+    /// As [`Api::serve`]. After the handshake, `on_session` gets the timeout of the session.
+    async fn serve_with<I: AsyncRead + AsyncWrite + Unpin>(
+        &self,
+        io: I,
+        connection: Connection,
+        tls_identities: Option<Vec<Identity>>,
+        shutdown: CancellationToken,
+        on_session: fn(&I, Duration),
     ) {
         let opened = tokio::select! {
             // Boxed, because otherwise the future of every connection has the size of the handshake.
@@ -189,6 +202,7 @@ impl Api {
                 return;
             }
         };
+        on_session(client_connection.io(), client_connection.session_timeout());
         let aborted = PollWhenWoken::new(Box::pin(connection.token().clone().cancelled_owned()));
         let served = async move {
             client_connection.as_mut().await;
@@ -293,6 +307,15 @@ impl Api {
             }
         }
     }
+}
+
+/// Keeps TCP from closing the connection of a client that pauses for less than the timeout of its session.
+fn allow_pause(io: &Io, session_timeout: Duration) {
+    let socket = match io {
+        Io::Left(socket) => socket,
+        Io::Right(encrypted) => encrypted.get_ref().0,
+    };
+    listener::allow_pause(socket, session_timeout);
 }
 
 impl ApiState {

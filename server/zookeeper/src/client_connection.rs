@@ -217,6 +217,14 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
         self.is_malformed
     }
 
+    pub(super) fn io(&self) -> &I {
+        &self.io
+    }
+
+    pub(super) fn session_timeout(&self) -> Duration {
+        self.session.timeout
+    }
+
     /// Drops everything but the client's socket.
     pub(super) fn into_io(self) -> I {
         self.io

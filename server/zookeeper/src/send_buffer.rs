@@ -25,6 +25,7 @@ pub(super) struct SendBuffer {
     account: Account,
     is_encrypted: bool,
     unsent: Option<Box<Unsent>>,
+    has_progress: bool,
 }
 
 struct Unsent {
@@ -39,7 +40,7 @@ struct Unsent {
 
 impl SendBuffer {
     pub(super) fn new(account: Account, is_encrypted: bool) -> SendBuffer {
-        SendBuffer { account, is_encrypted, unsent: None }
+        SendBuffer { account, is_encrypted, unsent: None, has_progress: false }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -50,6 +51,12 @@ impl SendBuffer {
     pub(super) fn owed_bytes(&self) -> usize {
         // TLS can still have bytes when there are none here.
         self.unsent.as_ref().filter(|unsent| unsent.claim.is_none()).map_or(0, |unsent| unsent.bytes.max(1))
+    }
+
+    /// Returns whether the socket has taken unsent bytes since the last call. Once its buffer is full, that shows that
+    /// the client reads.
+    pub(super) fn take_progress(&mut self) -> bool {
+        std::mem::take(&mut self.has_progress)
     }
 
     /// Takes `output`, and writes and flushes it. Until this is ready, there must be no further output.
@@ -73,7 +80,10 @@ impl SendBuffer {
             output.clear();
         }
         if let Some(unsent) = &mut self.unsent {
-            ready!(unsent.poll_write(io, &self.account, cx))?;
+            let bytes_before = unsent.bytes;
+            let written = unsent.poll_write(io, &self.account, cx);
+            self.has_progress |= unsent.bytes < bytes_before;
+            ready!(written)?;
             self.unsent = None;
         }
         Poll::Ready(Ok(()))

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use quorate_tests::harness::{Server, strict, wait};
+use quorate_tests::harness::{Gateway, Server, SlowProxy, strict, wait};
 use tokio::time::{interval, sleep, timeout};
 
 use super::link::Link;
-use super::peer::Api;
+use super::peer::{Api, Peer};
 use super::stage::{Stage, all, check_memory, start, start_with_tenants};
 use super::{CLOSED_AS_STALLED, LARGE_BYTES, sized, text};
 use crate::cluster::auth_files::AuthFiles;
@@ -147,6 +147,33 @@ async fn strict_initial_state_ends_although_other_changes_outrun_the_history() {
 async fn initial_state_may_be_far_larger_than_watch_bytes() {
     let server = start(256, "--watch-bytes 256KiB");
     load_state(&Stage::new(&server, None).await, 500, 8_000, Link::Fast).await;
+}
+
+#[tokio::test]
+async fn strict_distant_gateway_is_not_slowed_down_by_its_window() {
+    let server = start(0, "");
+    let stage = Stage::new(&server, None).await;
+    let (value, change) = (text(5_000), text(LARGE_BYTES));
+    stage.client.create("/state", value.clone()).await.unwrap();
+    join_all((1..1_000).map(async |at| stage.client.create(format!("/state/{at}"), value.clone()).await.unwrap()))
+        .await;
+    let link = SlowProxy::start(server.address("grpc"), Duration::from_millis(40), usize::MAX).await;
+    let gateway = Gateway::start(&[link.address()], &[]);
+    let mut subscribers = [Peer::connect(Api::Gateway, gateway.address(), Link::Fast, None).await.unwrap()];
+    let loaded = all(&mut subscribers, async |peer| {
+        peer.watch("/state", true).await?;
+        for _ in 0..1_000 {
+            peer.event(&value).await?;
+        }
+        Ok(())
+    })
+    .await;
+    stage.client.set("/state", change.clone()).await.unwrap();
+    let changed = all(&mut subscribers, async |peer| peer.event(&change).await).await;
+    let reserved = gateway.rest().metric(r#"quorate_process_memory_use_bytes{use="subscribers"}"#).await;
+    assert!(reserved > 1 << 20, "the subscriber has only {reserved} bytes");
+    strict::at_most("a state of 5 MB through a gateway that is 80 ms away", loaded, Duration::from_secs(2));
+    strict::at_most("a change of 900 kB through that gateway", changed, Duration::from_millis(400));
 }
 
 /// Each kind of subscriber loads a state, and then gets a change of it. Returns the time of the load.

@@ -12,7 +12,7 @@ use quorate_tests::harness::{Server, ServerOptions, strict, wait};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-/// Time after which the server disconnects a client that reads nothing; short enough for a test.
+/// The server's read timeout, and the session timeout of the clients that never read; short enough for a test.
 const READ_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Maximum response time of a normal client. The test runs on the same processors as the server.
@@ -102,9 +102,9 @@ async fn wait_for_close(mut stream: TcpStream) {
 
 #[tokio::test]
 async fn strict_clients_that_never_read_are_disconnected_without_affecting_others() {
-    let server = TestServer::start("15000").await;
+    let server = TestServer::start("2000").await;
     let mut requests = BytesMut::new();
-    frame::put(&mut requests, |out| Connection::new_session(300_000).encode(out));
+    frame::put(&mut requests, |out| Connection::new_session(READ_TIMEOUT.as_millis() as i32).encode(out));
     for xid in 0..REQUESTS_PER_CLIENT {
         frame::put(&mut requests, |out| {
             let request = Request::GetData { path: "/large".into(), watch: false };

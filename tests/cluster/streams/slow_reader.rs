@@ -113,9 +113,9 @@ fn zxid_of(event: &SseEvent) -> u64 {
     u64::from_str_radix(text.trim_start_matches("0x"), 16).unwrap()
 }
 
-/// Without a shortage, a stream ends when it has not been read for `READ_TIMEOUT`. The other streams go on.
+/// Without a shortage, only TCP ends a stream: the one whose socket is not read. The other streams go on.
 #[tokio::test]
-async fn strict_unread_event_streams_are_closed_without_affecting_others() {
+async fn strict_unread_event_streams_do_not_affect_others() {
     let arguments = vec!["--read-timeout-ms".to_owned(), READ_TIMEOUT.as_millis().to_string()];
     let server = Server::start_with(ServerOptions { arguments, ..ServerOptions::default() });
     let rest = server.rest();
@@ -128,7 +128,7 @@ async fn strict_unread_event_streams_are_closed_without_affecting_others() {
 
     let began = Instant::now();
     let (mut newest, mut slowest) = (0, Duration::ZERO);
-    wait::until("the end of the unread streams", async || {
+    wait::until("the end of the unread socket", async || {
         let written = rest.put("/v1/znodes/slow", vec![7; DATA_BYTES]).await.unwrap();
         assert_eq!(written.status, 200);
         newest = u64::from_str_radix(written.header("quorate-stat-mzxid").trim_start_matches("0x"), 16).unwrap();
@@ -144,12 +144,12 @@ async fn strict_unread_event_streams_are_closed_without_affecting_others() {
         slowest = slowest.max(changed.elapsed());
         // The writes are paced, and outlast the read timeout of the gateway's own connection.
         tokio::time::sleep(READ_TIMEOUT / 60).await;
-        began.elapsed() >= 2 * READ_TIMEOUT && rest.metric("quorate_gateway_event_streams").await == 1
+        began.elapsed() >= 2 * READ_TIMEOUT && rest.metric("quorate_gateway_event_streams").await == 2
     })
     .await;
     strict::at_most("delay of an event", slowest, READ_TIMEOUT / 2);
     assert_eq!(rest.metric("quorate_outboxes_lost_total").await, 0, "the server has closed a stream of the gateway");
-    assert!(rest.metric(r#"quorate_pool_closed_total{cause="dead"}"#).await >= 2);
+    assert_eq!(rest.metric(r#"quorate_pool_closed_total{cause="dead"}"#).await, 0);
     catch_up(&server, ignored, newest).await;
     check_serving(&server).await;
 }

@@ -271,7 +271,7 @@ pub struct Settings {
     #[arg(long, env = "QUORATE_WATCH_BYTES", value_name = "SIZE")]
     pub watch_bytes: Option<Size>,
 
-    /// Time after which a client that reads none of its data is disconnected, in milliseconds [default: 30000]
+    /// Time after which a request that stops arriving ends, in milliseconds [default: 30000]
     #[arg(long, env = "QUORATE_READ_TIMEOUT_MS", value_name = "MS")]
     pub read_timeout_ms: Option<u64>,
 }

@@ -10,6 +10,9 @@ pub(crate) const TRANSFER_BYTES: usize = 20 * 1024;
 /// The window of a stream whose request waits.
 pub(crate) const PARKED_BYTES: usize = 16 * 1024;
 
+/// Time after which the system closes the connection of a host that has vanished.
+const TCP_TIMEOUT_MS: u64 = 45_000;
+
 /// A rate that moves each message in one tick.
 pub(crate) const FAST: usize = 100_000_000;
 
@@ -35,6 +38,8 @@ pub(crate) struct Plan {
     pub(crate) sizes: Vec<usize>,
     /// Bytes per second.
     pub(crate) rate: usize,
+    /// The server sees its progress only in steps of this size, as with a client that opens a whole window at once.
+    pub(crate) step_bytes: usize,
     pub(crate) begins_ms: u64,
     /// Its host vanishes: it moves nothing more, and does not come back.
     pub(crate) vanishes_ms: Option<u64>,
@@ -50,6 +55,8 @@ pub(crate) struct Client {
     pub(crate) closed: Option<Cause>,
     account: Option<AccountId>,
     moved_bytes: u64,
+    /// What it has moved since its last step.
+    unseen_bytes: usize,
     failures: u32,
 }
 
@@ -94,7 +101,8 @@ impl Client {
     pub(crate) fn tick(&mut self, index: usize, pool: &mut Pool<usize>, now_ms: u64, rng: &mut Rng) {
         let rate = if self.has_vanished(now_ms) { 0 } else { self.plan.rate };
         let has_quit = self.plan.quits_ms.is_some_and(|at_ms| now_ms >= at_ms);
-        if has_quit || self.message.is_none() && self.has_vanished(now_ms) {
+        let is_closed_by_tcp = self.plan.vanishes_ms.is_some_and(|at_ms| now_ms >= at_ms + TCP_TIMEOUT_MS);
+        if has_quit || is_closed_by_tcp || self.message.is_none() && self.has_vanished(now_ms) {
             self.plan.sizes.clear();
         }
         match (self.plan.sizes.last(), &mut self.message) {
@@ -111,7 +119,11 @@ impl Client {
                 self.longest_wait_ms = self.longest_wait_ms.max(now_ms - *since_ms);
             }
             (_, Some(Message { rest_bytes, .. })) => {
-                let bytes = (rate / 1_000 * TICK_MS as usize).min(*rest_bytes);
+                self.unseen_bytes += rate / 1_000 * TICK_MS as usize;
+                if self.unseen_bytes < self.plan.step_bytes.min(*rest_bytes) {
+                    return;
+                }
+                let bytes = std::mem::take(&mut self.unseen_bytes).min(*rest_bytes);
                 self.moved_bytes += bytes as u64;
                 *rest_bytes -= bytes;
                 if *rest_bytes == 0 {

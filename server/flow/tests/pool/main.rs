@@ -62,6 +62,45 @@ fn each_client_that_makes_progress_finishes() {
 }
 
 #[test]
+fn no_reader_is_evicted_without_a_shortage() {
+    for_each_seed(|mut world| {
+        world.add(20, |rng| {
+            let kind = [Kind::Shared, Kind::Events][rng.usize(..2)];
+            let bytes = if kind == Kind::Shared { rng.usize(1..4 << 20) } else { rng.usize(1..50_000) };
+            Plan { step_bytes: 1 << 20, ..plan(kind, rng.usize(1_000..40_000), &[bytes; 2]) }
+        });
+        world.add(5, |_| Plan { quits_ms: Some(3_600_000), ..plan(Kind::Reply, 0, &[30_000]) });
+        world.finish_within(10_000_000);
+        assert!(world.clients.iter().all(|client| client.closed.is_none()));
+    });
+}
+
+#[test]
+fn request_that_stops_arriving_ends_without_a_shortage() {
+    for_each_seed(|mut world| {
+        world.add(1, |_| plan(Kind::Request, 0, &[100_000]));
+        world.run_for(world.read_timeout_ms - SWEEP_MS);
+        assert_eq!(world.clients[0].closed, None);
+        world.run_for(4 * SWEEP_MS);
+        assert_eq!(world.clients[0].closed, Some(Cause::Dead));
+    });
+}
+
+#[test]
+fn full_process_evicts_only_readers_that_have_paused_for_the_read_timeout() {
+    for_each_seed(|mut world| {
+        let old = world.add(1, |_| plan(Kind::Shared, 0, &[MESSAGE_BYTES_MAX]));
+        world.add(1, |_| plan(Kind::Shared, 1_000, &[MESSAGE_BYTES_MAX]));
+        world.run_for(2 * world.read_timeout_ms);
+        world.add(1, |_| plan(Kind::Shared, 0, &[MESSAGE_BYTES_MAX]));
+        world.fill_process();
+        world.run_for(RELIEF_MS);
+        let closed = (0..world.clients.len()).filter(|index| world.clients[*index].closed.is_some());
+        assert_eq!(closed.collect::<Vec<_>>(), [old]);
+    });
+}
+
+#[test]
 fn wait_of_a_tenant_does_not_grow_with_the_crowd_of_another() {
     for crowd in [30, 600] {
         for_each_seed(|mut world| {

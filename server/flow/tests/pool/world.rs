@@ -18,14 +18,22 @@ pub(crate) struct World {
     pub(crate) clients: Vec<Client>,
     pub(crate) now_ms: u64,
     pub(crate) size_bytes: usize,
+    pub(crate) read_timeout_ms: u64,
+    is_process_full: bool,
 }
 
 impl World {
     pub(crate) fn new(seed: u64) -> World {
         let mut rng = Rng::with_seed(seed);
         let size_bytes = rng.usize(2 << 20..6 << 20);
-        let pool = Pool::new(size_bytes, rng.u64(10_000..=30_000));
-        World { rng, pool, clients: Vec::new(), now_ms: 0, size_bytes }
+        let read_timeout_ms = rng.u64(10_000..=30_000);
+        let pool = Pool::new(size_bytes, read_timeout_ms);
+        World { rng, pool, clients: Vec::new(), now_ms: 0, size_bytes, read_timeout_ms, is_process_full: false }
+    }
+
+    pub(crate) fn fill_process(&mut self) {
+        self.is_process_full = true;
+        self.pool.set_process_full(true);
     }
 
     /// Returns the index of the first new client.
@@ -98,14 +106,17 @@ impl World {
     }
 
     fn check_closing(&self, client: &Client, cause: Cause) {
-        let is_stuck = client.plan.rate < THIN_MIN || client.has_vanished(self.now_ms);
+        let has_stopped = client.plan.rate == 0 || client.has_vanished(self.now_ms);
+        let is_stuck = has_stopped || client.plan.rate < THIN_MIN || client.plan.step_bytes > 0;
         let waiters = self.sum(client.direction(), |_, message| message.is_waiting.then_some(1));
         let floors = self.sum(client.direction(), |_, message| message.room.is_none().then_some(message.bytes));
         let beyond_size = self.pool.held_bytes(client.direction()).saturating_sub(self.size_bytes);
         let unclaimed = self.kept_bytes() + floors + beyond_size;
         let is_just = match cause {
-            Cause::Dead => client.plan.rate == 0 || client.has_vanished(self.now_ms),
-            Cause::Stalled => is_stuck && (waiters > 0 || unclaimed > self.size_bytes),
+            Cause::Dead => has_stopped && client.direction() == Direction::Arriving,
+            Cause::Stalled => {
+                is_stuck && (waiters > 0 || unclaimed > self.size_bytes) || has_stopped && self.is_process_full
+            }
             Cause::Overrun => {
                 let has_kept_up = client.plan.rate == FAST && client.longest_wait_ms == 0 && !is_stuck;
                 unclaimed > 2 * self.size_bytes && !has_kept_up

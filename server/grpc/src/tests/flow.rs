@@ -16,6 +16,7 @@ use quorate_proto::v1::znode_service_client::ZnodeServiceClient;
 use quorate_proto::{framing, v1};
 use quorate_replica::Delivery;
 use quorate_types::{Acl, NodeKind, Reply, Stat, TreeNode, Zxid};
+use tokio::io::AsyncReadExt as _;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
@@ -104,11 +105,14 @@ async fn thin_reader_gets_the_value_itself() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn stalled_stream_loses_its_connection_without_a_reset() {
+async fn stalled_stream_loses_its_connection_without_a_reset_and_only_in_a_shortage() {
     let ((mut driver, mut client), value) = (MockDriver::remote().await, large());
     let call = client.call(post(GET, "application/grpc", framing::encode(&get())));
     let stalled = tokio::join!(call, answer(&mut driver, data(&value))).0.unwrap().into_body();
-    sleep(40 * SECOND).await;
+    sleep(600 * SECOND).await;
+    assert!(!value.is_unique());
+    let _all = take_all_room(&driver, Direction::Leaving);
+    driver.flow().open(None, drop).claim_transfer(value.len()).await.unwrap_err();
     let error = format!("{:?}", stalled.collect().await.unwrap_err());
     assert!(value.is_unique() && error.contains("BrokenPipe"), "{error}");
 }
@@ -129,8 +133,8 @@ async fn relayed_stream_is_reset_alone_and_only_in_a_shortage() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn stalled_socket_loses_its_connection() {
-    let (mut driver, api) = MockDriver::new(Config { keepalive_interval: 600 * SECOND, ..Config::default() });
+async fn socket_may_be_read_slowly_but_has_to_be_read() {
+    let (mut driver, api) = MockDriver::new(Config::default());
     tokio::spawn(driver.flow().clone().run(ApiThreads::start(0).unwrap()));
     let ([(near, mut inner), (mut outer, far)], value) = ([1_024; 2].map(tokio::io::duplex), large());
     let serving =
@@ -143,7 +147,12 @@ async fn stalled_socket_loses_its_connection() {
     _ = tokio::io::copy_bidirectional(&mut inner, &mut outer) => unreachable!(),
     () = answer(&mut driver, data(&value)) => {}
     }
-    sleep(20 * SECOND).await;
+    // The client takes bytes from its socket, but never gets as far as a ping.
+    for _ in 0..30 {
+        sleep(20 * SECOND).await;
+        outer.read_exact(&mut [0; 1_000]).await.unwrap();
+    }
+    sleep(25 * SECOND).await;
     assert!(!value.is_unique() && !serving.is_finished());
     sleep(20 * SECOND).await;
     assert!(value.is_unique() && serving.is_finished());

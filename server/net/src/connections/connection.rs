@@ -1,8 +1,8 @@
 //! `Connection`: the address of a client connection, and the two ways to close it.
 //!
 //! While a client does not read, the HTTP/2 implementation does not poll the response stream, so the stream cannot end
-//! with an error. If such a client leaves too much data unread, or leaves it unread for too long, the whole connection
-//! is closed.
+//! with an error. If such a client leaves too much data unread, or the server needs its memory, the whole connection is
+//! closed.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

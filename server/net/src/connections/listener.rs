@@ -103,7 +103,7 @@ fn bind_free_port(in_use: SocketAddr) -> std::io::Result<TcpSocket> {
 /// a quarter of an hour if the server sends data, and forever if it does not, while the client's streams count in
 /// limits.
 ///
-/// The same limit ends a connection whose client reads nothing, so it is half as long again as `read_timeout`.
+/// The same limit, one and a half times `read_timeout`, ends a connection whose client takes nothing from its socket.
 pub fn detect_vanished_hosts(listener: &TcpListener, read_timeout: Duration) {
     let silence = (read_timeout.min(SILENCE_MAX) * 3 / 2).clamp(SILENCE_MIN, SILENCE_MAX);
     let interval = (silence / 9).max(Duration::from_secs(1));
@@ -115,6 +115,18 @@ pub fn detect_vanished_hosts(listener: &TcpListener, read_timeout: Duration) {
     let result = result.and_then(|()| socket.set_tcp_user_timeout(Some(silence)));
     if let Err(error) = result {
         tracing::warn!(%error, "cannot set the timeouts of TCP: connections of vanished hosts will stay for long");
+    }
+}
+
+/// Lets the client of this socket read nothing for at least `pause`, if [`detect_vanished_hosts`] allows less.
+#[cfg_attr(not(target_os = "linux"), expect(unused_variables))]
+pub fn allow_pause(socket: &TcpStream, pause: Duration) {
+    #[cfg(target_os = "linux")]
+    if let Ok(Some(allowed)) = SockRef::from(socket).tcp_user_timeout()
+        && allowed < pause
+        && let Err(error) = SockRef::from(socket).set_tcp_user_timeout(Some(pause.min(SILENCE_MAX)))
+    {
+        tracing::debug!(%error, "cannot extend the timeout of TCP");
     }
 }
 

@@ -36,7 +36,6 @@ pub(super) struct Counters {
     moved: AtomicU64,
     owed: AtomicUsize,
     pub(super) floor: AtomicUsize,
-    is_relayed: AtomicBool,
     reads_ahead: AtomicBool,
 }
 
@@ -63,11 +62,6 @@ impl Account {
     /// Later room counts for this tenant. An account stays in its first tenant.
     pub fn enter_tenant(&self, tenant: &TenantName) {
         self.0.peer.tenant.get_or_init(|| tenant.clone());
-    }
-
-    /// A gateway that reads for a client of its own is closed only in a shortage.
-    pub fn set_relayed(&self, is_relayed: bool) {
-        self.counters(Direction::Leaving).is_relayed.store(is_relayed, Relaxed);
     }
 
     /// See [`Traffic::reads_ahead`].
@@ -107,12 +101,11 @@ impl Drop for Registration {
 
 impl Peer {
     pub(super) fn traffic(&self, direction: Direction) -> Traffic {
-        let Counters { moved, owed, floor, is_relayed, reads_ahead } = &self.counters[direction as usize];
+        let Counters { moved, owed, floor, reads_ahead } = &self.counters[direction as usize];
         Traffic {
             moved_bytes: moved.load(Relaxed),
             owed_bytes: owed.load(Relaxed),
             floor_bytes: floor.load(Relaxed),
-            is_relayed: is_relayed.load(Relaxed),
             reads_ahead: reads_ahead.load(Relaxed),
         }
     }

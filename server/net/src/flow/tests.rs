@@ -124,10 +124,16 @@ async fn trickle_is_no_sign_of_life() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn dead_subscriber_counts_once() {
-    let (flow, address) = (start(), "192.0.2.1:5".parse().ok());
-    let [body, socket, outbox] = [address, address, None].map(|address| flow.open(address, drop));
-    outbox.set_relayed(true);
-    let _owed = [socket, outbox].map(|account| owe_much(&account, Leaving));
-    assert_eq!(closings_at(0, &body, Leaving).await, [1, 0, 0]);
+async fn connection_with_several_closed_streams_counts_once() {
+    let flow = start();
+    let [one, other] = [(); 2].map(|()| flow.open("192.0.2.1:5".parse().ok(), drop));
+    let _owed = owe_much(&other, Arriving);
+    assert_eq!(closings_at(0, &one, Arriving).await, [1, 0, 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn reader_may_pause_while_it_holds_a_request() {
+    let holder = start().open(None, drop);
+    let _request = holder.charge(Arriving, SIZE_BYTES / 2);
+    assert_eq!(closings_at(0, &holder, Leaving).await, [0; 3]);
 }

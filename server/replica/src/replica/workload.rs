@@ -110,6 +110,12 @@ impl Workload<'_> {
         self.0.cx.pipeline.ready()
     }
 
+    /// Whether this server's disk is full, or nearly so.
+    #[must_use]
+    pub fn is_disk_low(self) -> bool {
+        self.0.disk_space.is_low()
+    }
+
     /// Whether this server holds writes back, because it transfers its leadership.
     #[must_use]
     pub fn is_transferring(self) -> bool {

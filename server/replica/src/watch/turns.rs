@@ -13,18 +13,39 @@ use crate::{Effects, limits};
 /// A client that takes longer to read a slice is slow. It goes on, but another one gets its turn.
 const SLOW_MS: u64 = 250;
 
-/// Further slow clients keep their turns, because each open view makes the reading of older ones slower.
-const SLOW_VIEWERS_MAX: usize = 1_024;
-
 impl Watches {
-    /// Takes the turns of slow clients, and gives them back to those that are fast again.
-    pub(super) fn update_turns(&mut self, now_ms: u64) {
-        let is_slow = |outbox: &OutboxId| {
-            let blocked = self.streams.get_mut(outbox).filter(|streams| !streams.is_queued);
-            blocked.is_some_and(|streams| now_ms > *streams.blocked_since_ms.get_or_insert(now_ms) + SLOW_MS)
-        };
+    /// Takes the turns of slow clients, and gives them back to those that are fast again. Slow clients above their
+    /// maximum keep their turns, so others may have to wait for them.
+    pub(super) fn update_turns(&mut self, now_ms: u64, out: &mut Effects) {
+        let mut slow = self.slow_viewers(now_ms);
+        if slow.len() > self.config.slow_views_max {
+            let has_timed_out = |(since_ms, _): &(u64, OutboxId)| now_ms - since_ms >= self.config.read_timeout_ms;
+            let evicted = slow.partition_point(has_timed_out).min(self.waiting_for_view.len());
+            for (_, outbox) in slow.drain(..evicted) {
+                let detail = "the client paused for read_timeout_ms while others waited to read a tree; request the \
+                              tree or the watch again";
+                self.abort_job(outbox, Error::new(Code::Lagged, detail), out);
+                self.queue(outbox);
+            }
+        }
         self.turns = self.viewing.clone();
-        self.turns.extract_if(.., is_slow).take(SLOW_VIEWERS_MAX).for_each(drop);
+        for (_, outbox) in slow.iter().take(self.config.slow_views_max) {
+            self.turns.remove(outbox);
+        }
+    }
+
+    /// Returns the outboxes whose views wait for slow clients, each with the start of that wait, the earliest first.
+    fn slow_viewers(&mut self, now_ms: u64) -> Vec<(u64, OutboxId)> {
+        let mut slow = Vec::new();
+        for outbox in &self.viewing {
+            let Some(blocked) = self.streams.get_mut(outbox).filter(|streams| !streams.is_queued) else { continue };
+            let since_ms = *blocked.blocked_since_ms.get_or_insert(now_ms);
+            if now_ms > since_ms + SLOW_MS {
+                slow.push((since_ms, *outbox));
+            }
+        }
+        slow.sort_unstable();
+        slow
     }
 
     pub(super) fn end_viewing(&mut self, outbox: OutboxId) {

@@ -77,6 +77,11 @@ impl Fixture {
     }
 }
 
+/// Takes more than twice the pool without waiting, so that every stalled reader is evicted.
+fn overdraw(flow: &Flow) -> [Room; 4] {
+    [(); 4].map(|()| flow.open(None, drop).charge(Leaving, flow.size_bytes()))
+}
+
 fn reply(tag: u64, data_bytes: usize) -> Delivery {
     let data = Some(Bytes::from(vec![0; data_bytes]));
     Delivery::Reply { tag: Tag(tag), zxid: Zxid(1), response: Ok(Reply::Data { data, stat: Stat::default() }) }
@@ -95,18 +100,15 @@ fn reader_is_woken_once_for_several_deliveries() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn client_that_does_not_read_is_disconnected() {
+async fn client_that_does_not_read_is_disconnected_only_in_a_shortage() {
     let (fixture, flow) = (Fixture::new(), Flow::default());
     let (connection, driver) = fixture.bind(&flow);
-    tokio::spawn(flow.run(ApiThreads::start(0).unwrap()));
-    // Without deliveries, there is nothing to read.
-    sleep(2 * DEAD_AFTER).await;
+    tokio::spawn(flow.clone().run(ApiThreads::start(0).unwrap()));
     fixture.push(4, 1_024);
-    for _ in 0..3 {
-        sleep(DEAD_AFTER / 2).await;
-        assert!(fixture.take(1).is_some() && !connection.token().is_cancelled());
-    }
-    sleep(2 * DEAD_AFTER).await;
+    sleep(10 * DEAD_AFTER).await;
+    assert!(!connection.token().is_cancelled());
+    let _shortage = overdraw(&flow);
+    sleep(DEAD_AFTER).await;
     assert!(connection.token().is_cancelled() && fixture.delivery_queue.is_closed());
     assert_eq!(driver.0.load(Ordering::Relaxed), 1);
     assert_eq!([(); 2].map(|()| fixture.delivery_queue.take_dismissal()), [true, false]);
@@ -125,6 +127,7 @@ async fn client_is_not_blamed_for_replies_that_wait_for_its_thread() {
             let work_ends = Arc::clone(&work_ends);
             Box::pin(async move { _ = work_ends.wait() })
         });
+        let _shortage = overdraw(&flow);
         tokio::spawn(flow.run(threads));
         fixture.push(count, 1_024);
         sleep(2 * DEAD_AFTER).await;

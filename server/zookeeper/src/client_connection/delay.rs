@@ -3,6 +3,9 @@
 //! A client gives up after two thirds of its timeout without a packet, so the connection pings in its place. The reply
 //! promises that the session lives, and is sent only after the leader has confirmed that. The client may be dead, or
 //! this server stuck, so all of this ends one timeout after the last reply to a request.
+//!
+//! Only a delay that the server causes is a grace period. While the server waits for the client to read, it pings only
+//! when the client has just taken bytes. So a frozen client loses its session, and its locks, after one timeout.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -35,13 +38,20 @@ impl<I> ClientConnection<I> {
         self.received.waits_for_room() || is_full && !self.unsent.is_empty()
     }
 
+    /// Whether the server causes this delay, and has not done so for a whole timeout.
+    fn is_grace_period(&self, delay: &Delay) -> bool {
+        let waits_for_client = self.unsent.owed_bytes() > 0 && !self.received.waits_for_room();
+        !waits_for_client && delay.first.1.elapsed() < self.session.timeout
+    }
+
     /// Whether the client's silence does not count now, because the connection is not read.
     pub(super) fn is_unheard(&self) -> bool {
-        self.delay.as_ref().is_some_and(|delay| self.is_unread() && delay.first.1.elapsed() < self.session.timeout)
+        self.delay.as_ref().is_some_and(|delay| self.is_unread() && self.is_grace_period(delay))
     }
 
     /// Begins, continues or ends the delay. Adds to `output` only if all earlier output is written.
     pub(super) fn poll_delay(&mut self, output: &mut Output, cx: &mut Context<'_>) {
+        let is_reading = self.unsent.take_progress();
         let is_delayed = self.is_unread() || self.received.has_large_requests();
         if !is_delayed || self.is_closing || !self.api.config.logins.admit(&self.caller.identities) {
             if self.delay.take().is_some() {
@@ -57,7 +67,7 @@ impl<I> ClientConnection<I> {
             delay.first = first;
         }
         let waited = now - delay.first.1;
-        if waited < self.session.timeout && delay.next_ping.as_mut().poll(cx).is_ready() {
+        if (is_reading || self.is_grace_period(&delay)) && delay.next_ping.as_mut().poll(cx).is_ready() {
             delay.next_ping.as_mut().reset(now + interval);
             delay.ping.get_or_insert_with(|| self.ping());
             // The next call polls the new time.

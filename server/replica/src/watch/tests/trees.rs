@@ -382,3 +382,32 @@ fn readers_that_stall_do_not_keep_others_waiting() {
     world.settle();
     assert_eq!(world.take_lines().iter().filter(|line| line.contains("synced")).count(), 8);
 }
+
+#[test]
+fn paused_reader_loses_its_view_only_to_a_waiting_one() {
+    let config = WatchConfig { views_max: 1, slow_views_max: 2, slice_bytes: 1_000, ..WatchConfig::default() };
+    let mut world = world(100, config);
+    let run_for = |world: &mut World, ms: u64| {
+        for _ in 0..ms / 500 {
+            world.tick(500);
+            while world.work() {}
+        }
+        world.take_lines().into_iter().filter(|line| line.contains("canceled")).collect::<Vec<_>>()
+    };
+    for outbox in 1..=3 {
+        world.create_watch(outbox, &anyone(), &initial(7, Recursive, "/t"));
+    }
+    assert!(run_for(&mut world, 10 * config.read_timeout_ms).is_empty());
+
+    world.create_watch(4, &anyone(), &initial(7, Recursive, "/t"));
+    let canceled = run_for(&mut world, 1_500);
+    assert!(matches!(&canceled[..], [line] if line.starts_with("1:")), "{canceled:?}");
+    assert!(world.watches.viewing.contains(&OutboxId(4)));
+
+    for outbox in 2..=4 {
+        world.ready(outbox);
+    }
+    world.create_watch(5, &anyone(), &initial(7, Recursive, "/t"));
+    assert!(run_for(&mut world, config.read_timeout_ms - 1_000).is_empty());
+    assert_eq!(run_for(&mut world, 3_000).len(), 1);
+}
