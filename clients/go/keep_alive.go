@@ -73,7 +73,8 @@ func (s *Session) runKeepAlive() (replies int, err *Error) {
 	if failure != nil {
 		return 0, stream.failure(failure)
 	}
-	k := keepAliveStream{s, stream, rpc, make(chan time.Time, 1), make(chan struct{}, 1)}
+	unanswered := &unansweredKeepAlives{stalled: stream.stalled, silenceMax: s.keepAliveInterval()}
+	k := keepAliveStream{s, stream, rpc, unanswered}
 	go k.send()
 	for ; ; replies++ {
 		reply, failure := rpc.Recv()
@@ -99,39 +100,27 @@ func (s *Session) runKeepAlive() (replies int, err *Error) {
 			s.life.finish(end)
 			return replies, end
 		}
-		select {
-		case sentAt := <-k.sentAt:
-			stream.stalled.stop()
+		if sentAt, isAwaited := unanswered.answerOldest(); isAwaited {
 			s.life.confirm(sentAt.Add(s.timeout))
-			k.answered <- struct{}{}
-		default:
-			// The server sent more than one reply to a request.
 		}
 	}
 }
 
-// keepAliveStream sends the requests of a stream: the next one after the reply to the last one.
+// keepAliveStream sends the requests of a stream: one in each interval, also while earlier ones are unanswered. Their
+// replies can wait behind a slow transfer for longer than the timeout, and the session would expire meanwhile.
 type keepAliveStream struct {
 	*Session
-	stream *stream
-	rpc    keepAliveRPC
-	// sentAt has the time of the request without a reply.
-	sentAt   chan time.Time
-	answered chan struct{}
+	stream     *stream
+	rpc        keepAliveRPC
+	unanswered *unansweredKeepAlives
 }
 
 func (k *keepAliveStream) send() {
 	request := &quoratepb.KeepAliveRequest{Session: k.session}
 	for token := k.stream.token; ; {
 		sentAt := now()
-		k.sentAt <- sentAt
-		k.stream.stalled.reset(k.keepAliveInterval())
+		k.unanswered.add(sentAt)
 		if k.rpc.Send(request) != nil {
-			return
-		}
-		select {
-		case <-k.answered:
-		case <-k.stream.ctx.Done():
 			return
 		}
 		interval := k.keepAliveInterval()

@@ -186,6 +186,67 @@ func TestSlowTransferHappensOnceAndKeepsTheSession(t *testing.T) {
 	}
 }
 
+// megabyteServer has a value at each path that takes 8 s on the link.
+func megabyteServer() *fakeServer {
+	return &fakeServer{get: func(context.Context, *getRequest) (*getResponse, error) {
+		return &getResponse{Header: header(1), Data: make([]byte, 1_000_000)}, nil
+	}}
+}
+
+// The download takes longer than the session's timeout, so the session would expire without further keep-alives.
+func TestKeepAlivesContinueWhileTheirRepliesWaitBehindADownload(t *testing.T) {
+	server := megabyteServer()
+	slowEnsemble{server: server}.run(t, func(t *testing.T, client *Client, network *fakeNetwork) {
+		session, err := client.OpenSession(t.Context(), 6*time.Second)
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		go download(withinAMinute(t), client)
+		for expected := int32(2); expected <= 7; expected++ {
+			time.Sleep(session.keepAliveInterval())
+			if count := server.keepAlives.Load(); count != expected {
+				t.Fatalf("%d keep-alives instead of %d", count, expected)
+			}
+		}
+		if err := session.Context().Err(); err != nil {
+			t.Errorf("the session is lost: %v", err)
+		}
+		expectCount(t, "sockets", &network.dialed, 1)
+	})
+}
+
+// The keep-alives of 4 s and 8 s are sent during a download, which ends at 9 s. Only the earlier one gets a reply.
+func TestLateReplyConfirmsTheOldestKeepAliveAndASilentServerIsLeft(t *testing.T) {
+	server := megabyteServer()
+	slowEnsemble{server: server}.run(t, func(t *testing.T, client *Client, _ *fakeNetwork) {
+		server.keepAlive = func() (*quoratepb.KeepAliveResponse, error) {
+			if server.keepAlives.Load() > 2 {
+				<-t.Context().Done()
+			}
+			return &quoratepb.KeepAliveResponse{Header: header(1)}, nil
+		}
+		session, err := client.OpenSession(t.Context(), 12*time.Second)
+		if err != nil {
+			t.Fatal(err)
+		}
+		openedAt := time.Now()
+		inUse := client.pool.calls.current.inUse
+		time.Sleep(time.Second)
+		if err := download(withinAMinute(t), client); err != nil {
+			t.Fatal(err)
+		}
+		silence := timeOf(func() { <-inUse.Done() })
+		if (silence - session.keepAliveInterval()).Abs() > 200*time.Millisecond {
+			t.Errorf("left after a silence of %v", silence)
+		}
+		<-session.Context().Done()
+		if elapsed := time.Since(openedAt); (elapsed - 16*time.Second).Abs() > 200*time.Millisecond {
+			t.Errorf("lost after %v", elapsed)
+		}
+	})
+}
+
 func TestProbeAndShortCallsWaitBehindASlowTransfer(t *testing.T) {
 	var calls atomic.Int32
 	slowEnsemble{server: largeValueServer(&calls)}.run(t, func(t *testing.T, client *Client, network *fakeNetwork) {
