@@ -1,12 +1,12 @@
 // Keep-alives: they tell the ensemble that a session is in use, and the client how long the session lives.
 
-import { startTimer, unlessAborted } from "./abort.js";
 import { now, sleepUntil } from "./clock.js";
 import type { Core } from "./core.js";
 import { QuorateError } from "./errors.js";
 import { SessionService, SessionState } from "./proto/quorate/v1/session_pb.js";
 import { openStream } from "./stream.js";
 import type { SessionCredential } from "./transport.js";
+import { UnansweredKeepAlives } from "./unanswered-keep-alives.js";
 
 /** What a caller has to know about a session: its credential, and the granted timeout. */
 export interface OpenedSession {
@@ -17,6 +17,9 @@ export interface OpenedSession {
 /**
  * Keeps a session alive on one stream. After each reply, yields the time of {@link now} until which the session lives
  * at least. Throws when the stream breaks, and when the session has ended.
+ *
+ * Sends a keep-alive in each interval, also while earlier ones are unanswered. Their replies can wait behind a slow
+ * transfer for longer than the timeout, and the session would expire meanwhile.
  */
 export async function* keepAlive(
   core: Core,
@@ -24,18 +27,18 @@ export async function* keepAlive(
   ...signals: (AbortSignal | undefined)[]
 ): AsyncGenerator<number, void, undefined> {
   const intervalMs = timeoutMs / 3;
-  let sentAt = 0;
-  /** `sentAt` of the last request with a reply. */
-  let confirmedAt = 0;
-  let onReply: (() => void) | undefined;
-  let stopStallTimer: (() => void) | undefined;
+  /** Those of the latest stream: `openStream` opens a second one if the server rejects the token. */
+  let latest: UnansweredKeepAlives | undefined;
   try {
     yield* openStream(core, SessionService.method.keepAlive, {
       signals,
       silenceMaxMs: timeoutMs,
       async *requests({ token, signal, fail, transfers }) {
         const onStall = () => fail(new QuorateError("CONNECTION_LOST", "the server has not replied to a keep-alive"));
-        const extensionMs = () => transfers.remainingMs(intervalMs);
+        // If the server does not reply, the last third of the timeout is left for another server.
+        const unanswered = new UnansweredKeepAlives(intervalMs, transfers, onStall);
+        latest?.stopWaiting();
+        latest = unanswered;
         let newest = token;
         for (let session: SessionCredential | undefined = credential; !signal.aborted; session = undefined) {
           // A newer token is sent with the next request: a slow token function must not delay this one.
@@ -43,36 +46,28 @@ export async function* keepAlive(
             (renewed) => (newest = renewed),
             () => undefined,
           );
-          const requestedAt = (sentAt = now());
-          stopStallTimer?.();
-          // If the server does not reply, the last third of the timeout is left for another server.
-          stopStallTimer = startTimer(intervalMs, onStall, extensionMs);
+          const sentAt = now();
+          unanswered.add(sentAt);
           const sent = newest;
           yield { session, token: sent === token ? undefined : sent };
           token = sent;
-          await sleepUntil(requestedAt + intervalMs, signal);
+          await sleepUntil(sentAt + intervalMs, signal);
           // The stream was opened again with a newer token, and has requests of its own.
-          if (sentAt !== requestedAt) return;
-          if (confirmedAt === requestedAt) continue;
-          // The stall timer may not have expired, because it stops while the machine is suspended.
-          if (extensionMs() <= 0) return onStall();
-          // The reply waits behind a slow transfer. If the next request were sent now, the reply would count for it.
-          await unlessAborted(new Promise<void>((resolve) => (onReply = resolve)), signal);
-          if (sentAt !== requestedAt) return;
+          if (latest !== unanswered) return;
+          if (unanswered.isOverdue) return onStall();
         }
       },
       read({ state }) {
-        stopStallTimer?.();
         const end = errorOfState(state);
         if (end) throw end;
+        const sentAt = latest?.answerOldest();
+        if (sentAt === undefined) return [];
         // The server received the request after `sentAt`.
-        confirmedAt = sentAt;
-        onReply?.();
         return [sentAt + timeoutMs];
       },
     });
   } finally {
-    stopStallTimer?.();
+    latest?.stopWaiting();
   }
 }
 

@@ -7,6 +7,7 @@ import { test, type TestContext } from "node:test";
 import { setImmediate } from "node:timers/promises";
 
 import { now } from "../src/clock.js";
+import { MessageReader } from "../src/http2/framing.js";
 import { ObserveResponseSchema } from "../src/proto/quorate/v1/lock_pb.js";
 import { ChannelResponseSchema, KeepAliveResponseSchema, SessionState } from "../src/proto/quorate/v1/session_pb.js";
 import { EventType, WatchResponseSchema } from "../src/proto/quorate/v1/watch_pb.js";
@@ -83,9 +84,9 @@ async function start(context: TestContext) {
 }
 
 /** Returns the reply to the next call on a Channel, which is a `get`. */
-async function largeReply(channel: PeerChannel): Promise<Uint8Array> {
+async function largeReply(channel: PeerChannel, data = LARGE): Promise<Uint8Array> {
   const [operation] = await channel.next();
-  const value = { id: operation!.id, result: { case: "get" as const, value: { data: LARGE, stat } } };
+  const value = { id: operation!.id, result: { case: "get" as const, value: { data, stat } } };
   return encode(ChannelResponseSchema, { header: header(1n), items: [{ item: { case: "reply", value } }] });
 }
 
@@ -162,6 +163,51 @@ test("a keep-alive waits behind a slow event, even while nobody reads the watch"
   for (let second = 0; second < 12; second++) await link.pass(1_000);
   assert.equal(session.state, "CONNECTED");
   assert.equal(peer.counts.connections, 1);
+});
+
+/** Starts a session, and a download of 8.25 s during which its keep-alives get no reply. Returns after the download. */
+async function downloadBeforeKeepAlives(context: TestContext, timeoutMs: number) {
+  const { link, peer, client } = await start(context);
+  const read = client.get("/a", A_MINUTE);
+  const channel = await peer.open();
+  const reply = await largeReply(channel, new Uint8Array(1_000_000));
+  const session = new Session(client.calls.core, { ...OPENED, timeoutMs }, now() + timeoutMs);
+  const keepAlive = await link.rpc("KeepAlive");
+  const arrivals: number[] = [];
+  const reader = new MessageReader();
+  keepAlive.on("data", (chunk: Buffer) => {
+    for (const _ of reader.read(chunk)) arrivals.push(performance.now());
+  });
+  await link.download(channel.stream, reply);
+  await read;
+  return { link, peer, session, keepAlive, arrivals };
+}
+
+test("keep-alives continue while their replies wait behind a download", async (context) => {
+  const { link, peer, session, keepAlive, arrivals } = await downloadBeforeKeepAlives(context, 6_000);
+  assert.deepEqual(arrivals, [0, 2_000, 4_000, 6_000, 8_000]);
+  assert.equal(session.state, "LOST");
+  for (const _ of arrivals) keepAlive.write(ALIVE);
+  await link.pass(0);
+  assert.equal(session.state, "RECONNECTED");
+  assert.equal(peer.counts.connections, 1);
+});
+
+test("a late reply confirms the oldest keep-alive, and a server that is silent after it is left", async (context) => {
+  const { link, session, keepAlive } = await downloadBeforeKeepAlives(context, 12_000);
+  // Of the keep-alives of 0 s, 4 s and 8 s, the first two get their replies at 9 s.
+  await link.pass(750);
+  keepAlive.write(ALIVE);
+  keepAlive.write(ALIVE);
+  await link.pass(3_000);
+  await link.pass(999);
+  assert.equal(session.state, "CONNECTED");
+  await link.pass(1);
+  assert.equal(session.state, "SUSPENDED");
+  await link.pass(2_999);
+  assert.equal(session.state, "SUSPENDED");
+  await link.pass(1);
+  assert.equal(session.state, "LOST");
 });
 
 test("a watch and a followed leader stay current during a slow event", async (context) => {
