@@ -41,11 +41,8 @@ pub struct Config {
     pub compression: bool,
     /// Maximum size of a request's body. The default holds the largest znode, 1,048,487 bytes, in base64 with a stat.
     pub body_bytes_max: usize,
-    /// The pool for the bodies of requests and responses, which also closes clients that make no progress. The program
-    /// has to [run](Flow::run) it.
-    ///
-    /// All clients of a separate gateway share its connections to the servers. So its time for dead peers must be
-    /// shorter than that of the servers, or a server would close such a connection because of one client.
+    /// The pool for the bodies of requests and responses, which also evicts slow clients in a shortage. The program has
+    /// to [run](Flow::run) it.
     pub flow: Flow,
     /// The gateway calls a server in its own process, and shares its values and its pool. Default: no.
     pub is_in_server: bool,
@@ -157,7 +154,7 @@ impl Default for Config {
 }
 
 impl Config {
-    /// The read timeout in the default of `flow`: two thirds of that of a server.
+    /// The read timeout in the default of `flow`.
     pub const DEAD_AFTER: Duration = Duration::from_secs(20);
 
     /// Returns the value of `body_bytes_max` for znodes with at most `data_bytes`: base64 makes data a third longer,

@@ -195,7 +195,8 @@ impl Gateway {
 
     /// Admits the stream of a tree or a snapshot.
     pub(crate) fn acquire_stream_permit(&self) -> Result<StreamPermit, Problem> {
-        Ok((self.acquire_one_of(&self.stream_permits)?, PROCESS.admit(Use::Downloads, TREE_BYTES)?))
+        let permit = self.acquire_one_of(&self.stream_permits).inspect_err(|_| self.config.flow.report_refusal())?;
+        Ok((permit, PROCESS.admit(Use::Downloads, TREE_BYTES)?))
     }
 
     /// Admits a wait for a lock.
@@ -215,7 +216,8 @@ impl Gateway {
         // The token and the paths are kept in several places.
         let token_bytes = request.headers.get(AUTHORIZATION).map_or(0, |token| CALLER_BYTES + 3 * token.len());
         let bytes = SUBSCRIBER_BYTES + token_bytes + paths * PATH_BYTES + 3 * request.uri.query().map_or(0, str::len);
-        let admitted = subscribers.admit(request.extensions.get(), bytes);
+        let admitted =
+            subscribers.admit(request.extensions.get(), bytes).inspect_err(|_| self.config.flow.report_refusal());
         admitted.map_err(|refusal| too_many_streams(subscribers.max(), refusal.detail().to_owned()))
     }
 

@@ -210,8 +210,8 @@ async fn incomplete_restore_is_not_applied() {
     }
 }
 
-#[tokio::test]
-async fn unread_snapshot_is_dropped() {
+#[tokio::test(start_paused = true)]
+async fn unread_snapshot_is_dropped_when_its_permit_is_needed() {
     let config = Config { flow: impatient_flow(), open_streams_max: 1, ..Config::default() };
     let gateway = router(znode_server().client(), config);
     let uri = "/v1/cluster/snapshot";

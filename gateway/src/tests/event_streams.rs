@@ -275,16 +275,22 @@ async fn open_streams(gateway: &Router) -> String {
     text.lines().find_map(|line| Some(line.strip_prefix("quorate_gateway_event_streams ")?.to_owned())).unwrap()
 }
 
-#[tokio::test]
-async fn unread_streams_end_without_affecting_others() {
+#[tokio::test(start_paused = true)]
+async fn unread_streams_end_for_a_refused_one_without_affecting_others() {
     let fake = server();
-    let config = Config { flow: impatient_flow(), keep_alive: Duration::from_millis(100), ..Config::default() };
+    let subscribers = quorate_net::subscribers::Subscribers::new(3, None);
+    let keep_alive = Duration::from_millis(100);
+    let config = Config { flow: impatient_flow(), subscribers, keep_alive, ..Config::default() };
     let gateway = router(fake.client(), config);
     let mut active = Reader::open(&gateway, request("GET", "/v1/watch?path=/a")).await;
     let mut never_read = Reader::open(&gateway, request("GET", "/v1/watch?path=/b")).await;
     let mut read_once = Reader::open(&gateway, request("GET", "/v1/watch?path=/c")).await;
     read_once.next(2).await;
+    // Longer than the time after which a reader counts as stalled.
+    let waiting = async { while active.read().await {} };
+    tokio::time::timeout(Duration::from_secs(10), waiting).await.expect_err("the stream stays open");
     assert_eq!(open_streams(&gateway).await, "3");
+    assert_eq!(get(&gateway, "/v1/watch?path=/d").await.status_and_code(), (429, "THROTTLED".to_owned()));
     // The gateway also cancels the watches on the server.
     let released = async {
         while (open_streams(&gateway).await != "1" || fake.open_watch_streams() != 1) && active.read().await {}

@@ -96,8 +96,8 @@ async fn interrupted_tree_stream_breaks_body() {
     response.into_body().collect().await.expect_err("the body must break");
 }
 
-#[tokio::test]
-async fn unread_tree_stream_is_dropped() {
+#[tokio::test(start_paused = true)]
+async fn unread_tree_stream_is_dropped_when_its_permit_is_needed() {
     let config = Config { flow: impatient_flow(), open_streams_max: 1, ..Config::default() };
     let gateway = router(znode_server().client(), config);
     let endless = || request("GET", "/v1/tree/endless").body(Body::empty()).unwrap();

@@ -24,7 +24,8 @@ pub struct Pool<P> {
     sides: [Side; 2],
     seen: [Seen; 2],
     read_timeout_ms: u64,
-    is_process_full: bool,
+    /// See [`Pool::report_refusal`].
+    has_refused: bool,
     /// The sum of the times that the caller has reported.
     now_ms: u64,
     last_number: u64,
@@ -42,8 +43,7 @@ impl<P> Pool<P> {
     /// Each direction has `size_bytes`. A request ends if nothing of it arrives for `read_timeout_ms`.
     pub fn new(size_bytes: usize, read_timeout_ms: u64) -> Pool<P> {
         let (accounts, sides, seen) = Default::default();
-        let mut pool =
-            Pool { accounts, sides, seen, read_timeout_ms, is_process_full: false, now_ms: 0, last_number: 0 };
+        let mut pool = Pool { accounts, sides, seen, read_timeout_ms, has_refused: false, now_ms: 0, last_number: 0 };
         pool.set_size(size_bytes);
         pool
     }
@@ -52,10 +52,10 @@ impl<P> Pool<P> {
         self.sides.iter_mut().for_each(|side| side.size_bytes = size_bytes);
     }
 
-    /// Says whether the process refuses new streams for lack of memory. Each stream keeps memory outside of the pool,
-    /// so readers are then evicted if they have taken nothing for the read timeout.
-    pub fn set_process_full(&mut self, is_full: bool) {
-        self.is_process_full = is_full;
+    /// Says that the process refuses a download or a subscriber, for lack of memory or of permits. Readers hold these
+    /// outside of the pool. So the next look at the readers evicts those that have taken nothing for the read timeout.
+    pub fn report_refusal(&mut self) {
+        self.has_refused = true;
     }
 
     pub fn open(&mut self, peer: P) -> AccountId {
@@ -193,7 +193,8 @@ impl<P> Pool<P> {
                 }
             }
         }
-        let pressure = Pressure { unclaimed_bytes, is_process_full: self.is_process_full };
+        let has_refused = direction == Direction::Leaving && core::mem::take(&mut self.has_refused);
+        let pressure = Pressure { unclaimed_bytes, has_refused };
         choose(debtors, side, pressure, self.read_timeout_ms)
     }
 

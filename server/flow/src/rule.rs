@@ -45,14 +45,14 @@ pub(crate) struct Debtor {
     pub(crate) pace: Pace,
 }
 
-/// The memory that clients take outside of their reservations.
+/// What clients take outside of their reservations.
 #[derive(Clone, Copy)]
 pub(crate) struct Pressure {
     /// The memory that could not wait for a reservation, such as that of events. Once it exceeds the size of a
     /// direction, we evict stalled clients. Above twice that size we also evict slow ones, the largest backlog first.
     pub(crate) unclaimed_bytes: usize,
-    /// See [`crate::Pool::set_process_full`].
-    pub(crate) is_process_full: bool,
+    /// See [`crate::Pool::report_refusal`].
+    pub(crate) has_refused: bool,
 }
 
 pub(crate) fn choose(
@@ -71,7 +71,7 @@ pub(crate) fn choose(
         let has_timed_out = debtor.pace.silent_ms >= read_timeout_ms;
         let is_in_the_way = missing_bytes > 0 && debtor.held_bytes > 0
             || pressure.unclaimed_bytes > side.size_bytes
-            || pressure.is_process_full && has_timed_out;
+            || pressure.has_refused && has_timed_out;
         let cause = if has_timed_out && debtor.direction == Direction::Arriving {
             Cause::Dead
         } else if debtor.pace.is_stalled() && is_in_the_way {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::task::Context;
 
 use quorate_net::connections::connection::{Connection, Pinned};
+use quorate_net::flow::Flow;
 use quorate_net::memory::{Charge, PROCESS, Use};
 use quorate_net::subscribers::{Subscriber, Subscribers};
 use quorate_runtime::inbox::tenant_traffic::{OpenStream, StreamKind, TenantTraffic};
@@ -36,6 +37,7 @@ pub(super) struct Seat {
 struct OfProcess {
     connection: Connection,
     subscribers: Subscribers,
+    flow: Flow,
     memory: Charge,
     subscriber: Option<Subscriber>,
     pinned: Option<Pinned>,
@@ -50,9 +52,10 @@ impl Seat {
             let (kind, bytes) =
                 if purpose == Purpose::Lock { (Use::Waits, WAIT_BYTES) } else { (Use::Streams, STREAM_BYTES) };
             let (connection, subscribers) = (router.connection.clone(), router.subscribers.clone());
+            let flow = router.handles.flow.clone();
             let memory = PROCESS.admit(kind, bytes)?;
             seat.of_process =
-                Some(Box::new(OfProcess { connection, subscribers, memory, subscriber: None, pinned: None }));
+                Some(Box::new(OfProcess { connection, subscribers, flow, memory, subscriber: None, pinned: None }));
         }
         seat.use_for(purpose).map(|()| seat)
     }
@@ -72,7 +75,8 @@ impl Seat {
                 self.of_tenant.iter_mut().try_for_each(|stream| stream.change_to(StreamKind::Subscriber))?;
                 if let Some(process) = &mut self.of_process {
                     process.memory.set(0);
-                    process.subscriber = Some(process.subscribers.admit(Some(&process.connection), STREAM_BYTES)?);
+                    let admitted = process.subscribers.admit(Some(&process.connection), STREAM_BYTES);
+                    process.subscriber = Some(admitted.inspect_err(|_| process.flow.report_refusal())?);
                 }
                 self.is_subscriber = true;
             }

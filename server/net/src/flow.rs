@@ -99,6 +99,11 @@ impl Flow {
         self.0.state.lock().pool.size_bytes()
     }
 
+    /// See [`Pool::report_refusal`].
+    pub fn report_refusal(&self) {
+        self.0.state.lock().pool.report_refusal();
+    }
+
     /// Applies the rule for who has to go. Never returns.
     pub async fn run(self, threads: ApiThreads) {
         let (mut late_threads, mut late_ms) = (threads.catch_up(), 0);
@@ -110,7 +115,10 @@ impl Flow {
                 (late_threads, late_ms) = (threads.catch_up(), 0);
             }
             let closed = self.change(|State { pool, .. }| {
-                pool.set_process_full(!PROCESS.has_room(Use::Downloads));
+                // A backup must not have to be refused once before it gets its memory.
+                if !PROCESS.has_room(Use::Downloads) {
+                    pool.report_refusal();
+                }
                 pool.excuse(SWEEP_MS - counted_ms);
                 pool.sweep(counted_ms, PROCESS.used(Use::Unsent), |peer, direction| peer.traffic(direction))
             });

@@ -41,8 +41,9 @@ const CANCELED_CALLS_MAX: usize = 10_000;
 /// Interval of HTTP/2 pings during calls, which detect a server that disappeared without closing the connection. gRPC
 /// servers may close connections with more frequent pings, or with pings between calls.
 const PING_INTERVAL: Duration = Duration::from_secs(10);
-/// Time to wait for the reply to a ping.
-const PING_TIMEOUT: Duration = Duration::from_secs(5);
+/// The [`TransferMonitor`] limits the wait for the answer to a ping. This limit is for a socket that does not even take
+/// the ping.
+const PING_TIMEOUT_MAX: Duration = Duration::from_secs(60);
 
 /// A new HTTP/2 connection.
 pub(super) struct Dialed {
@@ -181,7 +182,7 @@ impl Dialer {
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
             .http2_max_concurrent_reset_streams(CANCELED_CALLS_MAX)
             .http2_keep_alive_interval(PING_INTERVAL)
-            .keep_alive_timeout(PING_TIMEOUT);
+            .keep_alive_timeout(PING_TIMEOUT_MAX);
         let began = Instant::now();
         let channel = endpoint.connect_with_connector(connector).await.map_err(|error| root_cause(&error))?;
         // tonic does not wait for the server's first bytes, but only they show that the server works.

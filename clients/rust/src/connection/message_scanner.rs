@@ -14,7 +14,9 @@ const HEADER_BYTES: usize = 9;
 const DATA: u8 = 0x0;
 const HEADERS: u8 = 0x1;
 const RST_STREAM: u8 = 0x3;
+const PING: u8 = 0x6;
 const WINDOW_UPDATE: u8 = 0x8;
+const ACK: u8 = 0x1;
 const END_STREAM: u8 = 0x1;
 const PADDED: u8 = 0x8;
 const INCREMENT_BYTES: usize = 4;
@@ -44,6 +46,8 @@ pub(super) enum Event {
     Reset {
         stream: StreamId,
     },
+    Ping,
+    PingAnswer,
 }
 
 #[derive(Debug)]
@@ -136,6 +140,8 @@ impl MessageScanner {
         self.ignored_bytes = payload_bytes - self.data_bytes;
         match kind {
             WINDOW_UPDATE => on_event(Event::WindowUpdate { stream, bytes: field }),
+            PING if flags & ACK == 0 => on_event(Event::Ping),
+            PING => on_event(Event::PingAnswer),
             RST_STREAM => {
                 self.forget(stream);
                 on_event(Event::Reset { stream });
@@ -205,6 +211,14 @@ pub(super) mod tests {
 
     pub(crate) fn window_update(stream: StreamId, bytes: u32) -> Vec<u8> {
         frame(WINDOW_UPDATE, 0, stream, &bytes.to_be_bytes())
+    }
+
+    pub(crate) fn ping() -> Vec<u8> {
+        frame(PING, 0, 0, &[0; 8])
+    }
+
+    pub(crate) fn ping_answer() -> Vec<u8> {
+        frame(PING, ACK, 0, &[0; 8])
     }
 
     pub(crate) fn reset(stream: StreamId) -> Vec<u8> {

@@ -6,6 +6,8 @@
 //!
 //! A reply moves when more of its bytes arrive. A request moves when the server opens the window of its stream. Other
 //! bytes do not count: a server whose disk hangs still answers pings and local reads, and has to be left.
+//!
+//! A ping waits behind a transfer, too, which hyper's timeout for pings cannot know. So the monitor has its own.
 
 use std::collections::BTreeMap;
 use std::io::{self, IoSlice};
@@ -16,7 +18,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, Sleep, sleep, timeout_at};
 
 use super::message_scanner::{Event, MessageScanner, StreamId};
 
@@ -25,6 +27,9 @@ const SLOW_AFTER: Duration = Duration::from_millis(100);
 
 /// Smaller requests are not followed. A Channel combines small calls up to this size.
 const LARGE_BYTES: usize = 16 * 1024;
+
+/// Time for the answer to a ping.
+const PING_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What a client sends before its first frame (RFC 9113, section 3.4).
 const PREFACE_BYTES: usize = 24;
@@ -75,6 +80,8 @@ pub(super) struct TransferMonitor<I> {
     received: MessageScanner,
     uploads: BTreeMap<StreamId, Upload>,
     progress: TransferProgress,
+    /// Present while a ping has no answer.
+    ping_timer: Option<Pin<Box<Sleep>>>,
 }
 
 /// The large requests of a stream that the server has not consumed yet.
@@ -87,7 +94,36 @@ struct Upload {
 impl<I> TransferMonitor<I> {
     pub(super) fn new(io: I, progress: TransferProgress) -> TransferMonitor<I> {
         let sent = MessageScanner::new(PREFACE_BYTES);
-        TransferMonitor { io, sent, received: MessageScanner::new(0), uploads: BTreeMap::new(), progress }
+        TransferMonitor {
+            io,
+            sent,
+            received: MessageScanner::new(0),
+            uploads: BTreeMap::new(),
+            progress,
+            ping_timer: None,
+        }
+    }
+
+    /// Fails if a ping has no answer although the server has been silent for the timeout. Otherwise wakes the task of
+    /// the connection when that may have changed.
+    fn check_ping(&mut self, context: &mut Context<'_>) -> io::Result<()> {
+        while let Some(timer) = &mut self.ping_timer
+            && timer.as_mut().poll(context).is_ready()
+        {
+            let due = self.progress.silent_since(timer.deadline() - PING_TIMEOUT) + PING_TIMEOUT;
+            if due <= Instant::now() {
+                return Err(io::Error::new(io::ErrorKind::TimedOut, "the server does not answer pings"));
+            }
+            timer.as_mut().reset(due);
+        }
+        Ok(())
+    }
+
+    /// The next read checks the ping, because only a read shows that its answer has not arrived.
+    fn wake_for_ping(&mut self, context: &mut Context<'_>) {
+        if self.ping_timer.as_mut().is_some_and(|timer| timer.as_mut().poll(context).is_ready()) {
+            context.waker().wake_by_ref();
+        }
     }
 
     fn on_sent(&mut self, bytes: &[u8]) {
@@ -102,7 +138,8 @@ impl<I> TransferMonitor<I> {
             }
             // The rest of a reply may have waited for our own reader, and not for the link.
             Event::WindowUpdate { stream, .. } => self.received.restart(stream),
-            Event::Message { .. } | Event::Continued { .. } | Event::End { .. } => {}
+            Event::Ping => self.ping_timer = Some(Box::pin(sleep(PING_TIMEOUT))),
+            Event::Message { .. } | Event::Continued { .. } | Event::End { .. } | Event::PingAnswer => {}
         });
     }
 
@@ -121,7 +158,8 @@ impl<I> TransferMonitor<I> {
                 self.uploads.remove(&stream);
                 self.sent.forget(stream);
             }
-            Event::Message { .. } => {}
+            Event::PingAnswer => self.ping_timer = None,
+            Event::Message { .. } | Event::Ping => {}
         });
     }
 }
@@ -133,7 +171,10 @@ impl<I: AsyncRead + Unpin> AsyncRead for TransferMonitor<I> {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let before = buffer.filled().len();
-        ready!(Pin::new(&mut self.io).poll_read(context, buffer))?;
+        if Pin::new(&mut self.io).poll_read(context, buffer)?.is_pending() {
+            self.check_ping(context)?;
+            return Poll::Pending;
+        }
         self.on_received(&buffer.filled()[before..]);
         Poll::Ready(Ok(()))
     }
@@ -143,6 +184,7 @@ impl<I: AsyncWrite + Unpin> AsyncWrite for TransferMonitor<I> {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let written = ready!(Pin::new(&mut self.io).poll_write(context, bytes))?;
         self.on_sent(&bytes[..written]);
+        self.wake_for_ping(context);
         Poll::Ready(Ok(written))
     }
 
@@ -158,6 +200,7 @@ impl<I: AsyncWrite + Unpin> AsyncWrite for TransferMonitor<I> {
             self.on_sent(&slice[..count]);
             unscanned -= count;
         }
+        self.wake_for_ping(context);
         Poll::Ready(Ok(written))
     }
 
@@ -176,9 +219,10 @@ impl<I: AsyncWrite + Unpin> AsyncWrite for TransferMonitor<I> {
 
 #[cfg(test)]
 mod tests {
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, duplex};
     use tokio::time::advance;
 
-    use super::super::message_scanner::tests::{data, message, reset, trailers, window_update};
+    use super::super::message_scanner::tests::{data, message, ping, ping_answer, reset, trailers, window_update};
     use super::*;
 
     fn monitor() -> TransferMonitor<()> {
@@ -231,6 +275,28 @@ mod tests {
         assert!(is_progress(&mut monitor, &window_update(1, 60_000)).await);
         assert!(is_progress(&mut monitor, &window_update(1, 60_000)).await);
         assert!(!is_progress(&mut monitor, &window_update(1, 60_000)).await);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn ping_times_out_only_when_no_upload_moves() {
+        let (near, mut far) = duplex(1 << 20);
+        let mut monitor = TransferMonitor::new(near, TransferProgress::default());
+        monitor.write_all(&[vec![0; PREFACE_BYTES], ping()].concat()).await.unwrap();
+        far.write_all(&ping_answer()).await.unwrap();
+        let mut received = Vec::new();
+        tokio::time::timeout(10 * PING_TIMEOUT, monitor.read_to_end(&mut received)).await.unwrap_err();
+
+        let began = Instant::now();
+        monitor.write_all(&[data(1, &message(100_000)), ping()].concat()).await.unwrap();
+        let consume = async {
+            for _ in 0..10 {
+                sleep(Duration::from_secs(2)).await;
+                far.write_all(&window_update(1, 10_000)).await.unwrap();
+            }
+        };
+        let (read, ()) = tokio::join!(monitor.read_to_end(&mut received), consume);
+        assert_eq!(read.unwrap_err().kind(), io::ErrorKind::TimedOut);
+        assert_eq!(began.elapsed(), Duration::from_secs(20) + PING_TIMEOUT);
     }
 
     #[tokio::test(start_paused = true)]

@@ -87,14 +87,15 @@ fn request_that_stops_arriving_ends_without_a_shortage() {
 }
 
 #[test]
-fn full_process_evicts_only_readers_that_have_paused_for_the_read_timeout() {
+fn refusal_evicts_only_readers_that_have_paused_for_the_read_timeout() {
     for_each_seed(|mut world| {
         let old = world.add(1, |_| plan(Kind::Shared, 0, &[MESSAGE_BYTES_MAX]));
         world.add(1, |_| plan(Kind::Shared, 1_000, &[MESSAGE_BYTES_MAX]));
         world.run_for(2 * world.read_timeout_ms);
         world.add(1, |_| plan(Kind::Shared, 0, &[MESSAGE_BYTES_MAX]));
-        world.fill_process();
         world.run_for(RELIEF_MS);
+        world.report_refusal();
+        world.run_for(2 * world.read_timeout_ms);
         let closed = (0..world.clients.len()).filter(|index| world.clients[*index].closed.is_some());
         assert_eq!(closed.collect::<Vec<_>>(), [old]);
     });

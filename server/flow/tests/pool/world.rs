@@ -19,7 +19,7 @@ pub(crate) struct World {
     pub(crate) now_ms: u64,
     pub(crate) size_bytes: usize,
     pub(crate) read_timeout_ms: u64,
-    is_process_full: bool,
+    has_refused: bool,
 }
 
 impl World {
@@ -28,12 +28,12 @@ impl World {
         let size_bytes = rng.usize(2 << 20..6 << 20);
         let read_timeout_ms = rng.u64(10_000..=30_000);
         let pool = Pool::new(size_bytes, read_timeout_ms);
-        World { rng, pool, clients: Vec::new(), now_ms: 0, size_bytes, read_timeout_ms, is_process_full: false }
+        World { rng, pool, clients: Vec::new(), now_ms: 0, size_bytes, read_timeout_ms, has_refused: false }
     }
 
-    pub(crate) fn fill_process(&mut self) {
-        self.is_process_full = true;
-        self.pool.set_process_full(true);
+    pub(crate) fn report_refusal(&mut self) {
+        self.has_refused = true;
+        self.pool.report_refusal();
     }
 
     /// Returns the index of the first new client.
@@ -115,7 +115,7 @@ impl World {
         let is_just = match cause {
             Cause::Dead => has_stopped && client.direction() == Direction::Arriving,
             Cause::Stalled => {
-                is_stuck && (waiters > 0 || unclaimed > self.size_bytes) || has_stopped && self.is_process_full
+                is_stuck && (waiters > 0 || unclaimed > self.size_bytes) || has_stopped && self.has_refused
             }
             Cause::Overrun => {
                 let has_kept_up = client.plan.rate == FAST && client.longest_wait_ms == 0 && !is_stuck;

@@ -155,7 +155,10 @@ async fn socket_may_be_read_slowly_but_has_to_be_read() {
     sleep(25 * SECOND).await;
     assert!(!value.is_unique() && !serving.is_finished());
     sleep(20 * SECOND).await;
-    assert!(value.is_unique() && serving.is_finished());
+    // The server has given up, and sends only what ends the connection.
+    let mut rest = Vec::new();
+    timeout(SECOND, outer.read_to_end(&mut rest)).await.unwrap().unwrap();
+    assert!(rest.len() < 100_000 && value.is_unique() && serving.is_finished());
 }
 
 #[tokio::test(start_paused = true)]

@@ -77,9 +77,9 @@ impl Fixture {
     }
 }
 
-/// Takes more than twice the pool without waiting, so that every stalled reader is evicted.
-fn overdraw(flow: &Flow) -> [Room; 4] {
-    [(); 4].map(|()| flow.open(None, drop).charge(Leaving, flow.size_bytes()))
+/// Overdraws the pool so far that stalled readers are evicted, but no others.
+fn overdraw(flow: &Flow) -> [Room; 6] {
+    [(); 6].map(|()| flow.open(None, drop).charge(Leaving, flow.size_bytes() / 2))
 }
 
 fn reply(tag: u64, data_bytes: usize) -> Delivery {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::BytesMut;
 use quorate_jute::{Response, frame};
-use quorate_net::flow::{Cause, Flow, PIECE_BYTES};
+use quorate_net::flow::{Flow, PIECE_BYTES};
 use quorate_net::threads::ApiThreads;
 use quorate_types::Names;
 use tokio::io::{AsyncReadExt, duplex};
