@@ -22,6 +22,10 @@ use crate::{CallOptions, Client, Error, Reason, Span};
 /// a write that was certainly not applied would become unknown.
 const LAST_ATTEMPT_MIN: Duration = Duration::from_millis(200);
 
+/// The same for a read. Timers round up to whole milliseconds, and an attempt that begins at the deadline would only
+/// replace the server's error by a timeout.
+const LAST_READ_MIN: Duration = Duration::from_millis(3);
+
 /// [`Error::reason_name`] of a call above a rate limit of the caller's tenant. For an overloaded server, the name is
 /// `THROTTLED`.
 const TENANT_THROTTLED: &str = "TENANT_THROTTLED";
@@ -39,7 +43,7 @@ pub(crate) fn wait_before_retry(
         return None;
     }
     let wait = Backoff::RETRY.random_wait(failures).max(error.retry_after().unwrap_or_default());
-    let min_remaining = if is_write { LAST_ATTEMPT_MIN } else { Duration::ZERO };
+    let min_remaining = if is_write { LAST_ATTEMPT_MIN } else { LAST_READ_MIN };
     let remaining = deadline.saturating_duration_since(Instant::now());
     // A server or proxy can request any wait.
     (wait.saturating_add(min_remaining) < remaining).then_some(wait)
