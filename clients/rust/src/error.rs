@@ -199,8 +199,8 @@ impl Error {
     pub(crate) fn of_download(mut self) -> Error {
         if self.0.reason == Reason::ConnectionLost {
             self.0.message = format!(
-                "the download was cut off ({}). If you read it slowly, the server may have needed its memory: \
-                 `quorate status` then lists this client as closed for memory",
+                "the download was cut off ({}). If you read it slowly, the server may have needed its memory \
+                 (`quorate status` then lists this client), or a proxy may have stopped answering its pings",
                 self.0.message
             );
         }

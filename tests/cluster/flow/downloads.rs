@@ -13,7 +13,7 @@ use tokio::process::{Child, ChildStdout, Command};
 use tokio::time::sleep;
 
 use super::stage::{arguments, start};
-use super::{sized, text};
+use super::{CLOSED_AS_STALLED, sized, text};
 
 /// Together 12 MB.
 const ZNODES: usize = 120;
@@ -122,4 +122,20 @@ async fn paused_backup_gives_up_a_purged_snapshot_when_the_disk_fills() {
     .await;
     let message = paused.finish().await.unwrap_err();
     assert!(message.contains("the disk space of its snapshot"), "{message}");
+}
+
+#[tokio::test]
+async fn download_that_loses_its_connection_in_a_shortage_names_that_cause() {
+    let server = start(0, &format!("{SHORT_READ_TIMEOUT} --subscribers-max 1"));
+    fill(&server).await;
+    let paused = Download::start(&server, "export /data").await;
+    let rest = server.rest();
+    let _subscriber = rest.events("/v1/watch?path=/other", None).await.unwrap();
+    wait::until("an eviction", async || {
+        assert_eq!(rest.get("/v1/watch?path=/other").await.unwrap().status, 429);
+        rest.metric(CLOSED_AS_STALLED).await > 0
+    })
+    .await;
+    let message = paused.finish().await.unwrap_err();
+    assert!(message.contains("the server may have needed its memory"), "{message}");
 }

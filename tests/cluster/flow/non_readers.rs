@@ -62,9 +62,8 @@ async fn strict_non_readers_delay_others_only_briefly_on_a_large_server() {
 async fn check_non_readers(mib: u64) {
     let name = format!("{NON_READERS} non-readers at {mib} MiB");
     let files = AuthFiles::create();
-    let (server, _, [shop, bank]) = start_with_tenants(mib, &files).await;
+    let (server, backup_token, [shop, bank]) = start_with_tenants(mib, &files).await;
     let token = shop.token.clone();
-    let backup_token = files.mint("--subject backup --scope cluster:backup");
     let backups = Client::builder().addresses([server.address("grpc")]).token(&backup_token).build();
     let shop = Stage::new(&server, Some(shop)).await;
     let bank = Stage::new(&server, Some(bank)).await;
