@@ -132,7 +132,8 @@ async fn download_that_loses_its_connection_in_a_shortage_names_that_cause() {
     let rest = server.rest();
     let _subscriber = rest.events("/v1/watch?path=/other", None).await.unwrap();
     wait::until("an eviction", async || {
-        assert_eq!(rest.get("/v1/watch?path=/other").await.unwrap().status, 429);
+        // The server closes the connection of a refused subscriber, so this request gets one of its own.
+        assert_eq!(server.rest().get("/v1/watch?path=/other").await.unwrap().status, 429);
         rest.metric(CLOSED_AS_STALLED).await > 0
     })
     .await;
