@@ -22,6 +22,7 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use quorate_auth::sasl::SaslExchange;
 use quorate_jute::{OpCode, Reader, Request, RequestHeader, Response, frame};
+use quorate_net::connections::listener;
 use quorate_net::flow::Account;
 use quorate_net::memory::NoMemory;
 use quorate_replica::limits::WAITING_PER_OUTBOX_MAX;
@@ -101,6 +102,8 @@ pub(super) struct ClientConnection<I> {
     is_read_only: bool,
     /// `None` unless the connection is read-only.
     idle_timeout: Option<IdleTimeout>,
+    /// `None` unless the client has to read before the connection can go on.
+    pause_timeout: Option<IdleTimeout>,
     /// No more requests are read. The connection ends after the pending replies.
     is_closing: bool,
     /// The connection has ended because of a malformed message, whose rest may not have arrived yet.
@@ -201,6 +204,7 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
             zxid,
             is_read_only,
             idle_timeout,
+            pause_timeout: None,
             is_closing: false,
             is_malformed: false,
             stats: ConnectionStats::default(),
@@ -263,6 +267,16 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
     /// Whether all requests have a reply, and no further ones are read.
     fn is_finished(&self) -> bool {
         self.is_closing && self.pending.is_empty()
+    }
+
+    /// Waits until the client has read nothing for as long as TCP allows other clients, and for its session's timeout.
+    fn poll_pause_elapsed(&mut self, has_read: bool, cx: &mut Context<'_>) -> Poll<()> {
+        if self.unsent.owed_bytes() == 0 && !self.is_finished() {
+            self.pause_timeout = None;
+            return Poll::Pending;
+        }
+        let timeout = listener::silence_max(self.api.handles.flow.read_timeout()).max(self.session.timeout);
+        self.pause_timeout.get_or_insert_with(|| IdleTimeout::new(timeout)).poll_elapsed(has_read, cx)
     }
 
     /// Notes who waits for whom.
@@ -503,12 +517,14 @@ impl<I: AsyncRead + AsyncWrite + Unpin> Future for ClientConnection<I> {
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
         let this = self.get_mut();
         let was_unheard = this.is_unheard();
+        let owed_before = this.unsent.owed_bytes();
         let outcome = Buffers::with(|buffers| {
             let outcome = this.run(buffers, cx);
             buffers.output.clear();
             outcome
         });
         let has_received = this.stats.received > 0 || was_unheard || this.is_unheard();
+        let has_read = this.stats.sent > 0 || this.unsent.owed_bytes() != owed_before;
         if this.stats != ConnectionStats::default() {
             this.registration.update(&std::mem::take(&mut this.stats), this.pending.len());
         }
@@ -518,6 +534,9 @@ impl<I: AsyncRead + AsyncWrite + Unpin> Future for ClientConnection<I> {
         if let Some(idle_timeout) = &mut this.idle_timeout
             && idle_timeout.poll_elapsed(has_received, cx).is_ready()
         {
+            return Poll::Ready(());
+        }
+        if outcome.is_ok() && this.poll_pause_elapsed(has_read, cx).is_ready() {
             return Poll::Ready(());
         }
         if outcome.and_then(|()| this.check_credentials(cx)).is_ok() { Poll::Pending } else { Poll::Ready(()) }

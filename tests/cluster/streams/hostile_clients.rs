@@ -12,8 +12,11 @@ use quorate_tests::harness::{Server, ServerOptions, strict, wait};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-/// The server's read timeout, and the session timeout of the clients that never read; short enough for a test.
+/// The server's read timeout; short enough for a test.
 const READ_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// The session timeout of the clients that never read. It is longer than TCP waits, so the server has to close them.
+const SESSION_TIMEOUT_MS: i32 = 8_000;
 
 /// Maximum response time of a normal client. The test runs on the same processors as the server.
 const RESPONSE_TIME_MAX: Duration = Duration::from_secs(2);
@@ -104,7 +107,7 @@ async fn wait_for_close(mut stream: TcpStream) {
 async fn strict_clients_that_never_read_are_disconnected_without_affecting_others() {
     let server = TestServer::start("2000").await;
     let mut requests = BytesMut::new();
-    frame::put(&mut requests, |out| Connection::new_session(READ_TIMEOUT.as_millis() as i32).encode(out));
+    frame::put(&mut requests, |out| Connection::new_session(SESSION_TIMEOUT_MS).encode(out));
     for xid in 0..REQUESTS_PER_CLIENT {
         frame::put(&mut requests, |out| {
             let request = Request::GetData { path: "/large".into(), watch: false };

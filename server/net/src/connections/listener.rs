@@ -105,7 +105,7 @@ fn bind_free_port(in_use: SocketAddr) -> std::io::Result<TcpSocket> {
 ///
 /// The same limit, one and a half times `read_timeout`, ends a connection whose client takes nothing from its socket.
 pub fn detect_vanished_hosts(listener: &TcpListener, read_timeout: Duration) {
-    let silence = (read_timeout.min(SILENCE_MAX) * 3 / 2).clamp(SILENCE_MIN, SILENCE_MAX);
+    let silence = silence_max(read_timeout);
     let interval = (silence / 9).max(Duration::from_secs(1));
     let probes = TcpKeepalive::new().with_time(silence * 2 / 3).with_interval(interval).with_retries(3);
     // Accepted sockets inherit the options.
@@ -118,15 +118,21 @@ pub fn detect_vanished_hosts(listener: &TcpListener, read_timeout: Duration) {
     }
 }
 
-/// Lets the client of this socket read nothing for at least `pause`, if [`detect_vanished_hosts`] allows less.
+/// The limit of [`detect_vanished_hosts`].
+pub fn silence_max(read_timeout: Duration) -> Duration {
+    (read_timeout.min(SILENCE_MAX) * 3 / 2).clamp(SILENCE_MIN, SILENCE_MAX)
+}
+
+/// Keeps TCP from closing this socket when its client reads nothing for `pause`. The caller then has to end a client
+/// that pauses for longer. The probes of [`detect_vanished_hosts`] go on: a longer limit would delay their verdict, too.
 #[cfg_attr(not(target_os = "linux"), expect(unused_variables))]
 pub fn allow_pause(socket: &TcpStream, pause: Duration) {
     #[cfg(target_os = "linux")]
     if let Ok(Some(allowed)) = SockRef::from(socket).tcp_user_timeout()
         && allowed < pause
-        && let Err(error) = SockRef::from(socket).set_tcp_user_timeout(Some(pause.min(SILENCE_MAX)))
+        && let Err(error) = SockRef::from(socket).set_tcp_user_timeout(None)
     {
-        tracing::debug!(%error, "cannot extend the timeout of TCP");
+        tracing::debug!(%error, "cannot lift the timeout of TCP");
     }
 }
 

@@ -1,5 +1,5 @@
-//! `IdleTimeout`: ends a read-only connection whose client sends nothing. Such a connection has no session by which the
-//! replica would notice that the client is gone.
+//! `IdleTimeout`: ends a connection whose client does nothing, where the expiry of a session cannot do so. A read-only
+//! connection has no session, and one whose client does not read never gets as far as that news.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -17,9 +17,9 @@ impl IdleTimeout {
         IdleTimeout { timeout, sleep: Box::pin(tokio::time::sleep(timeout)) }
     }
 
-    /// Waits until the client has sent nothing for the timeout. `has_received` means that a request has just arrived.
-    pub(super) fn poll_elapsed(&mut self, has_received: bool, cx: &mut Context<'_>) -> Poll<()> {
-        if has_received {
+    /// Waits until the client has been idle for the timeout. `is_active` means that it has just done something.
+    pub(super) fn poll_elapsed(&mut self, is_active: bool, cx: &mut Context<'_>) -> Poll<()> {
+        if is_active {
             self.sleep.as_mut().reset(Instant::now() + self.timeout);
         }
         self.sleep.as_mut().poll(cx)
