@@ -4,6 +4,7 @@ mod calls;
 mod chroots;
 mod connecting;
 mod sessions;
+mod slow_links;
 mod tenants;
 mod tokens;
 mod watches;
