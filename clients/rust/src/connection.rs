@@ -135,8 +135,10 @@ impl Connection {
     /// Returns a gateway's reservation for a watch with a wide window, if the server is distant and the gateway has the
     /// memory.
     pub(crate) fn reserve_wide_window(&self) -> Option<Box<dyn Debug + Send + Sync>> {
-        let intake = self.intake.get().filter(|_| self.is_distant)?;
-        intake.reserve_window(dialer::STREAM_WINDOW_BYTES as usize)
+        if !self.is_distant {
+            return None;
+        }
+        self.intake.get()?.reserve_window(dialer::STREAM_WINDOW_BYTES as usize)
     }
 
     /// Returns the connection for calls without a token.

@@ -153,7 +153,8 @@ async fn initial_state_may_be_far_larger_than_watch_bytes() {
 async fn strict_distant_gateway_is_not_slowed_down_by_its_window() {
     let server = start(0, "");
     let stage = Stage::new(&server, None).await;
-    let (value, change) = (text(5_000), text(LARGE_BYTES));
+    let value = text(5_000);
+    let change = text(LARGE_BYTES);
     stage.client.create("/state", value.clone()).await.unwrap();
     join_all((1..1_000).map(async |at| stage.client.create(format!("/state/{at}"), value.clone()).await.unwrap()))
         .await;
