@@ -239,6 +239,8 @@ tests:
       - { series: 'quorate_commit_duration_seconds_bucket{job="quorate", instance="b", le="+Inf"}', values: "0+100x80" }
       - { series: 'quorate_driver_stalls_total{job="quorate", instance="b"}', values: "0+30x80" }
       - { series: 'quorate_snapshots_failed_total{job="quorate", instance="b"}', values: "0x70 1x10" }
+      - { series: 'quorate_files_unrepaired{job="quorate", instance="b"}', values: "0x60 1x20" }
+      - { series: 'quorate_failed_joins{job="quorate", instance="b"}', values: "0x60 3+3x20" }
       - { series: 'quorate_damaged_files_total{job="quorate", instance="b"}', values: "0x70 1x10" }
       - { series: 'quorate_replies_total{job="quorate", instance="b", result="INTERNAL"}', values: "0x70 1x10" }
       - { series: 'quorate_replies_total{job="quorate", instance="b", result="NO_NODE"}', values: "0+100x80" }
@@ -271,6 +273,8 @@ tests:
           - { labels: '{alertname="QuorateCertificateExpires"}', value: 1 }
           - { labels: '{alertname="QuorateConnectionsRefused"}', value: 1 }
           - { labels: '{alertname="QuorateDamagedFiles"}', value: 1 }
+          - { labels: '{alertname="QuorateFilesNotRepaired"}', value: 1 }
+          - { labels: '{alertname="QuorateCannotJoin"}', value: 1 }
           - { labels: '{alertname="QuorateDiskFull"}', value: 1 }
           - { labels: '{alertname="QuorateDiskHangs"}', value: 1 }
           - { labels: '{alertname="QuorateElections"}', value: 1 }

@@ -9954,6 +9954,12 @@ components:
         disk_full:
           type: boolean
           description: The server rejects writes because the disk is full or too many files are open.
+        founding_id:
+          type:
+          - string
+          - 'null'
+          description: The founding that the server's data is from; null if it is not known.
+          example: '0x5c1d09e2b7a4f683'
         memory_bytes:
           type: integer
           format: int64

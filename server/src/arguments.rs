@@ -88,7 +88,7 @@ const COMMAND_GROUPS: [(&str, &[&str]); 10] = [
     ("Changes", &["watch", "history", "addWatch", "removewatches"]),
     ("Locks, elections and sessions", &["lock", "elect", "register", "sessions"]),
     ("Ensemble", &["status", "top", "members", "config", "reconfig", "transfer-leadership", "bench", "version"]),
-    ("Backups", &["backup", "restore", "recover", "snapshot", "log"]),
+    ("Backups", &["backup", "restore", "recover", "set-aside", "snapshot", "log"]),
     ("From and to ZooKeeper", &["import-zookeeper", "takeover", "export-zookeeper"]),
     ("Command line", &["shell", "completions", "man", "help"]),
 ];
@@ -142,8 +142,8 @@ fn rejects(command: &str, option: &str) -> bool {
         "gateway" => ["output", "chroot", "token-file", "password-file", "tenant"].contains(&option),
         // These commands use all znodes, or none. If the options were ignored, a backup meant for a subtree would
         // contain all znodes.
-        "backup" | "recover" | "snapshot" | "import-zookeeper" | "export-zookeeper" | "log" | "completions" | "man"
-        | "token revoke" => ["chroot", "tenant"].contains(&option),
+        "backup" | "recover" | "set-aside" | "snapshot" | "import-zookeeper" | "export-zookeeper" | "log"
+        | "completions" | "man" | "token revoke" => ["chroot", "tenant"].contains(&option),
         // `restore` has an option --tenant of its own.
         "restore" => option == "chroot",
         // These commands need no server.
@@ -191,7 +191,14 @@ pub(crate) fn parse_arguments(
     // These commands need no server, so an unreadable password file must not stop them.
     if matches!(
         name.as_str(),
-        "import-zookeeper" | "log" | "recover" | "snapshot" | "token keygen" | "token mint" | "token inspect"
+        "import-zookeeper"
+            | "log"
+            | "recover"
+            | "set-aside"
+            | "snapshot"
+            | "token keygen"
+            | "token mint"
+            | "token inspect"
     ) {
         client.password_file = None;
     }

@@ -1,5 +1,5 @@
-//! `quorate backup`, `restore`, `recover`, `snapshot`, `export-zookeeper`, and `export` without a server. These
-//! commands verify snapshot files with the server's own code, so they are here and not in `quorate-cli`.
+//! `quorate backup`, `restore`, `recover`, `set-aside`, `snapshot`, `export-zookeeper`, and `export` without a server.
+//! These commands handle files with the server's own code, so they are here and not in `quorate-cli`.
 
 mod acl_changes;
 mod backup;
@@ -13,6 +13,7 @@ mod recover;
 mod replay;
 mod restore;
 mod series;
+mod set_aside;
 mod snapshot_verifier;
 
 use std::process::ExitCode;
@@ -35,6 +36,9 @@ pub(crate) enum Command {
     /// Make a damaged or foreign data directory usable again, or continue without the other servers
     #[command(after_help = recover::EXAMPLES, after_long_help = with_exit_codes(recover::EXAMPLES))]
     Recover(recover::Recover),
+    /// Move the data of a stopped server aside, so that it copies that of the others
+    #[command(after_help = set_aside::EXAMPLES, after_long_help = with_exit_codes(set_aside::EXAMPLES))]
+    SetAside(set_aside::SetAside),
     /// Inspect backups and server snapshots, or make a backup of an earlier state
     #[command(subcommand, after_help = inspect::EXAMPLES, after_long_help = with_exit_codes(inspect::EXAMPLES))]
     Snapshot(Snapshot),
@@ -63,6 +67,7 @@ pub(crate) async fn run(command: Command, global: Global) -> ExitCode {
         Command::Restore(restore) => restore.run(client, printer).await,
         Command::ExportZookeeper(export) => export.run(client, printer).await,
         Command::Recover(recover) => recover.run(printer),
+        Command::SetAside(set_aside) => set_aside.run(printer),
         Command::Snapshot(Snapshot::Inspect(inspect)) => inspect.run(printer),
         Command::Snapshot(Snapshot::Replay(replay)) => replay.run(printer).await,
     })

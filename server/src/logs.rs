@@ -6,12 +6,13 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use quorate_cli::{Failure, Global, Printer, print_message, rfc3339, with_exit_codes};
-use quorate_storage::{MetaError, OpenError, ReadOnlyLog, RealDisk};
-use quorate_types::codec::DecodeError;
+use quorate_storage::{MetaError, OpenError, ReadOnlyLog, RealDisk, SnapshotHeader};
+use quorate_types::codec::{DecodeError, Reader};
 use quorate_types::takeover::{FollowedChange, FollowedOp};
 use quorate_types::{
     Frame, FrameKind, Members, NodeKind, Restore, TakeoverStep, TenantId, TenantRestore, Txn, TxnBody, TxnOp, Zxid,
 };
+use quorate_zab::Configs;
 use serde::Serialize;
 
 const EXAMPLES: &str = "\
@@ -132,11 +133,40 @@ pub(crate) fn undecodable(error: DecodeError) -> String {
     format!("{error}: use the version of Quorate that has written the log")
 }
 
+/// The members and the lineage at a snapshot. Imported data has neither.
+pub(crate) fn configs_of(header: &SnapshotHeader) -> Result<Configs, Failure> {
+    if header.config.is_empty() {
+        return Ok(Configs::default());
+    }
+    Configs::decode(&mut Reader::new(header.config.clone())).map_err(|error| Failure::Other(undecodable(error)))
+}
+
+/// Says which founding a log is from, by its newest snapshot, or else by the first later marker that has an id.
+fn describe_founding(dir: &Path, log: &ReadOnlyLog<RealDisk>) -> Result<String, Failure> {
+    let snapshot = log.newest_snapshot_header();
+    let mut configs = snapshot.as_ref().map(configs_of).transpose()?.unwrap_or_default();
+    visit(dir, log, snapshot.map_or(Zxid::ZERO, |header| header.position.zxid), |frame| {
+        if let Some(after) = configs.after(&frame) {
+            configs = after;
+        }
+        configs.founding_id().is_none()
+    })?;
+    Ok(match (configs.founding_id(), configs.lineage().recovered_at()) {
+        (Some(id), Some(zxid)) => format!("founding {id}, recovered at {zxid}"),
+        (Some(id), None) => format!("founding {id}"),
+        (None, _) => "founding unknown".to_owned(),
+    })
+}
+
 impl Dump {
     fn run(self, printer: &mut Printer) -> Result<(), Failure> {
         let dir = &self.data_dir;
         let (mut remaining, mut damaged) = (self.count.unwrap_or(u64::MAX), Ok(()));
-        for log in open(dir)? {
+        let parts = open(dir)?;
+        if let Some(newest) = parts.last() {
+            print_message(format_args!("-- {}", describe_founding(dir, newest)?));
+        }
+        for log in parts {
             self.print_part(&log, &mut remaining, printer)?;
             if remaining == 0 || self.to.is_some_and(|to| to <= log.last().zxid) {
                 break;
@@ -229,7 +259,7 @@ impl Record {
                 without_txn("reconfig", vec![Change::new("members", describe_members(&members))])
             }
             FrameKind::ConfigFinal => {
-                let members = Members::decode(&mut quorate_types::codec::Reader::new(frame.payload()))?;
+                let members = Members::decode(&mut Reader::new(frame.payload()))?;
                 without_txn("config-final", vec![Change::new("members", describe_members(&members))])
             }
             FrameKind::Txn => {

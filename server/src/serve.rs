@@ -2,6 +2,7 @@
 //! client, but within the process.
 
 mod addresses;
+mod advice;
 mod monitoring;
 mod service_manager;
 pub(crate) mod temporary;
@@ -18,8 +19,8 @@ use quorate_gateway::{Exposition, Origins, Routers};
 use quorate_net::connections::{listener, time_shared};
 use quorate_net::tls::Acceptor;
 use quorate_server::admin;
-use quorate_server::config::{Config, ConfigError, PrintAddresses, Settings, set_aside_command};
-use quorate_server::server::{Failure, LocalConnector, Server};
+use quorate_server::config::{Config, ConfigError, PrintAddresses, Settings};
+use quorate_server::server::{Credentials, Failure, LocalConnector, Server};
 
 pub(crate) use self::addresses::example_address;
 use self::addresses::{Addresses, print_addresses};
@@ -123,7 +124,12 @@ fn print_settings(config: &Config) -> std::io::Result<()> {
 /// Runs a server until a signal or the end of standard input stops it. If its state is wrong, starts it again.
 async fn run(mut config: Config, parent: u32, mut service_manager: ServiceManager) -> anyhow::Result<()> {
     let mut signals = Signals::new().context("cannot listen for signals")?;
-    while let Some(Restart(addresses)) = run_once(&config, parent, &mut signals, &mut service_manager).await? {
+    // Loaded once, so that a repair does not depend on the present content of the files.
+    let tls = config.tls.as_ref().map(Acceptor::http).transpose().context("cannot set up TLS")?;
+    let credentials = Credentials::load(&config)?;
+    while let Some(Restart(addresses)) =
+        run_once(&config, credentials.clone(), tls.clone(), parent, &mut signals, &mut service_manager).await?
+    {
         config.repairs += 1;
         // A server that has set its data aside is not new, and must not vote.
         config.ensemble.iter_mut().for_each(|ensemble| ensemble.initialize = false);
@@ -146,6 +152,8 @@ struct Restart(Addresses);
 /// Runs a server until it is stopped, fails, or finds its state wrong.
 async fn run_once(
     config: &Config,
+    credentials: Credentials,
+    tls: Option<Acceptor>,
     parent: u32,
     signals: &mut Signals,
     service_manager: &mut ServiceManager,
@@ -156,9 +164,8 @@ async fn run_once(
     let http = listener::bind_with_fallback(config.http, config.port_fallback, config.bind_retries).await;
     let http = http.with_context(cannot_listen)?;
     let monitoring = Sockets::bind(config).await?;
-    let tls = config.tls.as_ref().map(Acceptor::http).transpose().context("cannot set up TLS")?;
     service_manager.set_status("recovering the data");
-    let mut server = Server::start(config).await?;
+    let mut server = Server::start_with(config, credentials).await?;
     drop(starting);
     let http = listener::listen_with_fallback(http, config.port_fallback).with_context(cannot_listen)?;
     listener::detect_vanished_hosts(&http, config.read_timeout);
@@ -249,12 +256,7 @@ async fn run_once(
             Server::start_over(config)?;
             Ok(Some(Restart(addresses)))
         }
-        Some(failure @ (Failure::OtherHistory { .. } | Failure::OtherFounding)) => {
-            let command = set_aside_command(&config.data_dir);
-            let advice = format!("to join without the data of this server, run {command} and start again");
-            Err(anyhow::Error::new(failure).context(advice))
-        }
-        Some(failure) => Err(failure.into()),
+        Some(failure) => Err(advice::explain(failure, &config.data_dir)),
     }
 }
 

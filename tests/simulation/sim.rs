@@ -30,6 +30,8 @@
 //! | `flips` | bits that flip in the memory of a server, and its repair |
 //! | `strays` | disks from another founding under the same name |
 //! | `bad_servers` | scripted runs with these two faults |
+//! | `offline` | what an operator does to the disk of a stopped server, such as `quorate recover` |
+//! | `recoveries` | scripted runs in which a recovered server meets the old members |
 //! | `coverage` | the number of faults for each role of a server |
 //! | `slow_disks` | ensembles whose only fault are slow disks |
 //! | `pipelines` | clients that send many requests without waiting |
@@ -62,11 +64,13 @@ mod invariants;
 #[cfg(quorate_mutations)]
 mod mutations;
 mod network;
+mod offline;
 mod peer_traffic;
 mod pipelines;
 mod progress;
 mod quiescence;
 mod races;
+mod recoveries;
 mod regression_seeds;
 mod restorer;
 mod resumption;
@@ -151,6 +155,11 @@ const REQUIRED_EVENTS: &[&str] = &[
     "stray disks ahead",
     "stray disks behind",
     "strays halted",
+    "recovered x leading",
+    "recovered x following",
+    "recoveries overruled",
+    "recoveries undone by the operator",
+    "flipped record x leading",
     "checks of all files",
 ];
 

@@ -364,9 +364,21 @@ type ServerFigures struct {
 	// The members that this server last saw with data from another founding of an ensemble with the same name.
 	ForeignIds []uint32 `protobuf:"varint,19,rep,packed,name=foreign_ids,json=foreignIds,proto3" json:"foreign_ids,omitempty"`
 	// Who waits for memory, who holds it, and who was closed. Absent in earlier releases.
-	Pool          *PoolFigures `protobuf:"bytes,20,opt,name=pool,proto3" json:"pool,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Pool *PoolFigures `protobuf:"bytes,20,opt,name=pool,proto3" json:"pool,omitempty"`
+	// The founding that the server's data is from. Absent while the server is amnesiac, and for data of older releases.
+	FoundingId *uint64 `protobuf:"fixed64,21,opt,name=founding_id,json=foundingId,proto3,oneof" json:"founding_id,omitempty"`
+	// The time of the last txn that the server has applied, in milliseconds since 1970; 0 if it is not known.
+	LastTxnMs int64 `protobuf:"varint,22,opt,name=last_txn_ms,json=lastTxnMs,proto3" json:"last_txn_ms,omitempty"`
+	// The recoveries between this server and its foreign members.
+	Recoveries []*Recovery `protobuf:"bytes,23,rep,name=recoveries,proto3" json:"recoveries,omitempty"`
+	// Present while the server fails to join its leader again and again.
+	FailedJoins *FailedJoins `protobuf:"bytes,24,opt,name=failed_joins,json=failedJoins,proto3" json:"failed_joins,omitempty"`
+	// A snapshot or the log is damaged, and no new snapshot has replaced it yet. Absent in earlier releases.
+	FilesUnrepaired *bool `protobuf:"varint,25,opt,name=files_unrepaired,json=filesUnrepaired,proto3,oneof" json:"files_unrepaired,omitempty"`
+	// The newest txn whose copy in memory was found damaged, so that the server has sent it from its log.
+	DamagedTxnZxid *uint64 `protobuf:"varint,26,opt,name=damaged_txn_zxid,json=damagedTxnZxid,proto3,oneof" json:"damaged_txn_zxid,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ServerFigures) Reset() {
@@ -539,6 +551,185 @@ func (x *ServerFigures) GetPool() *PoolFigures {
 	return nil
 }
 
+func (x *ServerFigures) GetFoundingId() uint64 {
+	if x != nil && x.FoundingId != nil {
+		return *x.FoundingId
+	}
+	return 0
+}
+
+func (x *ServerFigures) GetLastTxnMs() int64 {
+	if x != nil {
+		return x.LastTxnMs
+	}
+	return 0
+}
+
+func (x *ServerFigures) GetRecoveries() []*Recovery {
+	if x != nil {
+		return x.Recoveries
+	}
+	return nil
+}
+
+func (x *ServerFigures) GetFailedJoins() *FailedJoins {
+	if x != nil {
+		return x.FailedJoins
+	}
+	return nil
+}
+
+func (x *ServerFigures) GetFilesUnrepaired() bool {
+	if x != nil && x.FilesUnrepaired != nil {
+		return *x.FilesUnrepaired
+	}
+	return false
+}
+
+func (x *ServerFigures) GetDamagedTxnZxid() uint64 {
+	if x != nil && x.DamagedTxnZxid != nil {
+		return *x.DamagedTxnZxid
+	}
+	return 0
+}
+
+// Two members with different data, because an operator has run `quorate recover` for one of them.
+type Recovery struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The server with the recovered data.
+	RecoveredId uint32 `protobuf:"varint,1,opt,name=recovered_id,json=recoveredId,proto3" json:"recovered_id,omitempty"`
+	// The server with the data from before.
+	OldId uint32 `protobuf:"varint,2,opt,name=old_id,json=oldId,proto3" json:"old_id,omitempty"`
+	// The last txn of the old data that the recovered data has.
+	Zxid uint64 `protobuf:"varint,3,opt,name=zxid,proto3" json:"zxid,omitempty"`
+	// False if the server with the data from before runs an earlier release, which does not wait for the operator.
+	OldCanWait    bool `protobuf:"varint,4,opt,name=old_can_wait,json=oldCanWait,proto3" json:"old_can_wait,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Recovery) Reset() {
+	*x = Recovery{}
+	mi := &file_quorate_v1_monitor_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Recovery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Recovery) ProtoMessage() {}
+
+func (x *Recovery) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_monitor_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Recovery.ProtoReflect.Descriptor instead.
+func (*Recovery) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Recovery) GetRecoveredId() uint32 {
+	if x != nil {
+		return x.RecoveredId
+	}
+	return 0
+}
+
+func (x *Recovery) GetOldId() uint32 {
+	if x != nil {
+		return x.OldId
+	}
+	return 0
+}
+
+func (x *Recovery) GetZxid() uint64 {
+	if x != nil {
+		return x.Zxid
+	}
+	return 0
+}
+
+func (x *Recovery) GetOldCanWait() bool {
+	if x != nil {
+		return x.OldCanWait
+	}
+	return false
+}
+
+// Attempts to join a leader that have failed in a row.
+type FailedJoins struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The leader.
+	LeaderId uint32 `protobuf:"varint,1,opt,name=leader_id,json=leaderId,proto3" json:"leader_id,omitempty"`
+	// Their number.
+	Attempts uint32 `protobuf:"varint,2,opt,name=attempts,proto3" json:"attempts,omitempty"`
+	// Why the last one has failed, and what to do, for people.
+	Cause         string `protobuf:"bytes,3,opt,name=cause,proto3" json:"cause,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FailedJoins) Reset() {
+	*x = FailedJoins{}
+	mi := &file_quorate_v1_monitor_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FailedJoins) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FailedJoins) ProtoMessage() {}
+
+func (x *FailedJoins) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_monitor_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FailedJoins.ProtoReflect.Descriptor instead.
+func (*FailedJoins) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *FailedJoins) GetLeaderId() uint32 {
+	if x != nil {
+		return x.LeaderId
+	}
+	return 0
+}
+
+func (x *FailedJoins) GetAttempts() uint32 {
+	if x != nil {
+		return x.Attempts
+	}
+	return 0
+}
+
+func (x *FailedJoins) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
 // The memory for large messages between a server and its clients.
 type PoolFigures struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -560,7 +751,7 @@ type PoolFigures struct {
 
 func (x *PoolFigures) Reset() {
 	*x = PoolFigures{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[5]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -572,7 +763,7 @@ func (x *PoolFigures) String() string {
 func (*PoolFigures) ProtoMessage() {}
 
 func (x *PoolFigures) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[5]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -585,7 +776,7 @@ func (x *PoolFigures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolFigures.ProtoReflect.Descriptor instead.
 func (*PoolFigures) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{5}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PoolFigures) GetSizeBytes() uint64 {
@@ -645,7 +836,7 @@ type PoolTenant struct {
 
 func (x *PoolTenant) Reset() {
 	*x = PoolTenant{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[6]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -657,7 +848,7 @@ func (x *PoolTenant) String() string {
 func (*PoolTenant) ProtoMessage() {}
 
 func (x *PoolTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[6]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -670,7 +861,7 @@ func (x *PoolTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolTenant.ProtoReflect.Descriptor instead.
 func (*PoolTenant) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{6}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PoolTenant) GetTenant() string {
@@ -709,7 +900,7 @@ type PoolHolder struct {
 
 func (x *PoolHolder) Reset() {
 	*x = PoolHolder{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[7]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -721,7 +912,7 @@ func (x *PoolHolder) String() string {
 func (*PoolHolder) ProtoMessage() {}
 
 func (x *PoolHolder) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[7]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -734,7 +925,7 @@ func (x *PoolHolder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolHolder.ProtoReflect.Descriptor instead.
 func (*PoolHolder) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{7}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PoolHolder) GetAddress() string {
@@ -775,7 +966,7 @@ type PoolClosing struct {
 
 func (x *PoolClosing) Reset() {
 	*x = PoolClosing{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[8]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -787,7 +978,7 @@ func (x *PoolClosing) String() string {
 func (*PoolClosing) ProtoMessage() {}
 
 func (x *PoolClosing) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[8]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -800,7 +991,7 @@ func (x *PoolClosing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolClosing.ProtoReflect.Descriptor instead.
 func (*PoolClosing) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{8}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PoolClosing) GetAddress() string {
@@ -844,7 +1035,7 @@ type MemoryUse struct {
 
 func (x *MemoryUse) Reset() {
 	*x = MemoryUse{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[9]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -856,7 +1047,7 @@ func (x *MemoryUse) String() string {
 func (*MemoryUse) ProtoMessage() {}
 
 func (x *MemoryUse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[9]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -869,7 +1060,7 @@ func (x *MemoryUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemoryUse.ProtoReflect.Descriptor instead.
 func (*MemoryUse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{9}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *MemoryUse) GetName() string {
@@ -919,7 +1110,7 @@ type ServerSample struct {
 
 func (x *ServerSample) Reset() {
 	*x = ServerSample{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[10]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -931,7 +1122,7 @@ func (x *ServerSample) String() string {
 func (*ServerSample) ProtoMessage() {}
 
 func (x *ServerSample) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[10]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -944,7 +1135,7 @@ func (x *ServerSample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerSample.ProtoReflect.Descriptor instead.
 func (*ServerSample) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{10}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ServerSample) GetTimeMs() uint64 {
@@ -1044,7 +1235,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[11]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1056,7 +1247,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[11]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1069,7 +1260,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{11}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Certificate) GetApi() string {
@@ -1097,7 +1288,7 @@ type GetLoadRequest struct {
 
 func (x *GetLoadRequest) Reset() {
 	*x = GetLoadRequest{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[12]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1109,7 +1300,7 @@ func (x *GetLoadRequest) String() string {
 func (*GetLoadRequest) ProtoMessage() {}
 
 func (x *GetLoadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[12]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1122,7 +1313,7 @@ func (x *GetLoadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLoadRequest.ProtoReflect.Descriptor instead.
 func (*GetLoadRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{12}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *GetLoadRequest) GetLimit() uint32 {
@@ -1157,7 +1348,7 @@ type GetLoadResponse struct {
 
 func (x *GetLoadResponse) Reset() {
 	*x = GetLoadResponse{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[13]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1169,7 +1360,7 @@ func (x *GetLoadResponse) String() string {
 func (*GetLoadResponse) ProtoMessage() {}
 
 func (x *GetLoadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[13]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1182,7 +1373,7 @@ func (x *GetLoadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLoadResponse.ProtoReflect.Descriptor instead.
 func (*GetLoadResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{13}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *GetLoadResponse) GetHeader() *ReplyHeader {
@@ -1256,7 +1447,7 @@ type Load struct {
 
 func (x *Load) Reset() {
 	*x = Load{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[14]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1268,7 +1459,7 @@ func (x *Load) String() string {
 func (*Load) ProtoMessage() {}
 
 func (x *Load) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[14]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1281,7 +1472,7 @@ func (x *Load) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Load.ProtoReflect.Descriptor instead.
 func (*Load) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{14}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Load) GetReadsPerSecond() float64 {
@@ -1318,7 +1509,7 @@ type Place struct {
 
 func (x *Place) Reset() {
 	*x = Place{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[15]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1330,7 +1521,7 @@ func (x *Place) String() string {
 func (*Place) ProtoMessage() {}
 
 func (x *Place) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[15]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1343,7 +1534,7 @@ func (x *Place) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Place.ProtoReflect.Descriptor instead.
 func (*Place) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{15}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Place) GetPath() string {
@@ -1377,7 +1568,7 @@ type PathLoad struct {
 
 func (x *PathLoad) Reset() {
 	*x = PathLoad{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[16]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1389,7 +1580,7 @@ func (x *PathLoad) String() string {
 func (*PathLoad) ProtoMessage() {}
 
 func (x *PathLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[16]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1402,7 +1593,7 @@ func (x *PathLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathLoad.ProtoReflect.Descriptor instead.
 func (*PathLoad) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{16}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *PathLoad) GetPlace() *Place {
@@ -1458,7 +1649,7 @@ type ClientLoad struct {
 
 func (x *ClientLoad) Reset() {
 	*x = ClientLoad{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[17]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1470,7 +1661,7 @@ func (x *ClientLoad) String() string {
 func (*ClientLoad) ProtoMessage() {}
 
 func (x *ClientLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[17]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1483,7 +1674,7 @@ func (x *ClientLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientLoad.ProtoReflect.Descriptor instead.
 func (*ClientLoad) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{17}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ClientLoad) GetServerId() uint32 {
@@ -1562,7 +1753,7 @@ const file_quorate_v1_monitor_proto_rawDesc = "" +
 	"\aAbsence\x12\x1b\n" +
 	"\tserver_id\x18\x01 \x01(\rR\bserverId\x121\n" +
 	"\x06reason\x18\x02 \x01(\x0e2\x19.quorate.v1.AbsenceReasonR\x06reason\x12\x12\n" +
-	"\x04text\x18\x03 \x01(\tR\x04text\"\xdd\x06\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\"\xae\t\n" +
 	"\rServerFigures\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12$\n" +
 	"\x04role\x18\x02 \x01(\x0e2\x10.quorate.v1.RoleR\x04role\x12\x18\n" +
@@ -1587,8 +1778,30 @@ const file_quorate_v1_monitor_proto_rawDesc = "" +
 	"\arepairs\x18\x12 \x01(\rR\arepairs\x12\x1f\n" +
 	"\vforeign_ids\x18\x13 \x03(\rR\n" +
 	"foreignIds\x12+\n" +
-	"\x04pool\x18\x14 \x01(\v2\x17.quorate.v1.PoolFiguresR\x04poolB\x15\n" +
-	"\x13_differs_since_zxid\"\xf8\x01\n" +
+	"\x04pool\x18\x14 \x01(\v2\x17.quorate.v1.PoolFiguresR\x04pool\x12$\n" +
+	"\vfounding_id\x18\x15 \x01(\x06H\x01R\n" +
+	"foundingId\x88\x01\x01\x12\x1e\n" +
+	"\vlast_txn_ms\x18\x16 \x01(\x03R\tlastTxnMs\x124\n" +
+	"\n" +
+	"recoveries\x18\x17 \x03(\v2\x14.quorate.v1.RecoveryR\n" +
+	"recoveries\x12:\n" +
+	"\ffailed_joins\x18\x18 \x01(\v2\x17.quorate.v1.FailedJoinsR\vfailedJoins\x12.\n" +
+	"\x10files_unrepaired\x18\x19 \x01(\bH\x02R\x0ffilesUnrepaired\x88\x01\x01\x12-\n" +
+	"\x10damaged_txn_zxid\x18\x1a \x01(\x04H\x03R\x0edamagedTxnZxid\x88\x01\x01B\x15\n" +
+	"\x13_differs_since_zxidB\x0e\n" +
+	"\f_founding_idB\x13\n" +
+	"\x11_files_unrepairedB\x13\n" +
+	"\x11_damaged_txn_zxid\"z\n" +
+	"\bRecovery\x12!\n" +
+	"\frecovered_id\x18\x01 \x01(\rR\vrecoveredId\x12\x15\n" +
+	"\x06old_id\x18\x02 \x01(\rR\x05oldId\x12\x12\n" +
+	"\x04zxid\x18\x03 \x01(\x04R\x04zxid\x12 \n" +
+	"\fold_can_wait\x18\x04 \x01(\bR\n" +
+	"oldCanWait\"\\\n" +
+	"\vFailedJoins\x12\x1b\n" +
+	"\tleader_id\x18\x01 \x01(\rR\bleaderId\x12\x1a\n" +
+	"\battempts\x18\x02 \x01(\rR\battempts\x12\x14\n" +
+	"\x05cause\x18\x03 \x01(\tR\x05cause\"\xf8\x01\n" +
 	"\vPoolFigures\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x01 \x01(\x04R\tsizeBytes\x12\x18\n" +
@@ -1698,7 +1911,7 @@ func file_quorate_v1_monitor_proto_rawDescGZIP() []byte {
 }
 
 var file_quorate_v1_monitor_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_quorate_v1_monitor_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_quorate_v1_monitor_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_quorate_v1_monitor_proto_goTypes = []any{
 	(AbsenceReason)(0),          // 0: quorate.v1.AbsenceReason
 	(*ListServersRequest)(nil),  // 1: quorate.v1.ListServersRequest
@@ -1706,60 +1919,64 @@ var file_quorate_v1_monitor_proto_goTypes = []any{
 	(*Server)(nil),              // 3: quorate.v1.Server
 	(*Absence)(nil),             // 4: quorate.v1.Absence
 	(*ServerFigures)(nil),       // 5: quorate.v1.ServerFigures
-	(*PoolFigures)(nil),         // 6: quorate.v1.PoolFigures
-	(*PoolTenant)(nil),          // 7: quorate.v1.PoolTenant
-	(*PoolHolder)(nil),          // 8: quorate.v1.PoolHolder
-	(*PoolClosing)(nil),         // 9: quorate.v1.PoolClosing
-	(*MemoryUse)(nil),           // 10: quorate.v1.MemoryUse
-	(*ServerSample)(nil),        // 11: quorate.v1.ServerSample
-	(*Certificate)(nil),         // 12: quorate.v1.Certificate
-	(*GetLoadRequest)(nil),      // 13: quorate.v1.GetLoadRequest
-	(*GetLoadResponse)(nil),     // 14: quorate.v1.GetLoadResponse
-	(*Load)(nil),                // 15: quorate.v1.Load
-	(*Place)(nil),               // 16: quorate.v1.Place
-	(*PathLoad)(nil),            // 17: quorate.v1.PathLoad
-	(*ClientLoad)(nil),          // 18: quorate.v1.ClientLoad
-	(*StatusResponse)(nil),      // 19: quorate.v1.StatusResponse
-	(Role)(0),                   // 20: quorate.v1.Role
-	(*StorageSummary)(nil),      // 21: quorate.v1.StorageSummary
-	(*ReplyHeader)(nil),         // 22: quorate.v1.ReplyHeader
+	(*Recovery)(nil),            // 6: quorate.v1.Recovery
+	(*FailedJoins)(nil),         // 7: quorate.v1.FailedJoins
+	(*PoolFigures)(nil),         // 8: quorate.v1.PoolFigures
+	(*PoolTenant)(nil),          // 9: quorate.v1.PoolTenant
+	(*PoolHolder)(nil),          // 10: quorate.v1.PoolHolder
+	(*PoolClosing)(nil),         // 11: quorate.v1.PoolClosing
+	(*MemoryUse)(nil),           // 12: quorate.v1.MemoryUse
+	(*ServerSample)(nil),        // 13: quorate.v1.ServerSample
+	(*Certificate)(nil),         // 14: quorate.v1.Certificate
+	(*GetLoadRequest)(nil),      // 15: quorate.v1.GetLoadRequest
+	(*GetLoadResponse)(nil),     // 16: quorate.v1.GetLoadResponse
+	(*Load)(nil),                // 17: quorate.v1.Load
+	(*Place)(nil),               // 18: quorate.v1.Place
+	(*PathLoad)(nil),            // 19: quorate.v1.PathLoad
+	(*ClientLoad)(nil),          // 20: quorate.v1.ClientLoad
+	(*StatusResponse)(nil),      // 21: quorate.v1.StatusResponse
+	(Role)(0),                   // 22: quorate.v1.Role
+	(*StorageSummary)(nil),      // 23: quorate.v1.StorageSummary
+	(*ReplyHeader)(nil),         // 24: quorate.v1.ReplyHeader
 }
 var file_quorate_v1_monitor_proto_depIdxs = []int32{
-	19, // 0: quorate.v1.ListServersResponse.status:type_name -> quorate.v1.StatusResponse
+	21, // 0: quorate.v1.ListServersResponse.status:type_name -> quorate.v1.StatusResponse
 	3,  // 1: quorate.v1.ListServersResponse.servers:type_name -> quorate.v1.Server
 	5,  // 2: quorate.v1.Server.figures:type_name -> quorate.v1.ServerFigures
 	4,  // 3: quorate.v1.Server.absence:type_name -> quorate.v1.Absence
 	0,  // 4: quorate.v1.Absence.reason:type_name -> quorate.v1.AbsenceReason
-	20, // 5: quorate.v1.ServerFigures.role:type_name -> quorate.v1.Role
-	11, // 6: quorate.v1.ServerFigures.now:type_name -> quorate.v1.ServerSample
-	21, // 7: quorate.v1.ServerFigures.storage:type_name -> quorate.v1.StorageSummary
-	12, // 8: quorate.v1.ServerFigures.certificates:type_name -> quorate.v1.Certificate
-	11, // 9: quorate.v1.ServerFigures.history:type_name -> quorate.v1.ServerSample
-	10, // 10: quorate.v1.ServerFigures.memory_uses:type_name -> quorate.v1.MemoryUse
-	6,  // 11: quorate.v1.ServerFigures.pool:type_name -> quorate.v1.PoolFigures
-	7,  // 12: quorate.v1.PoolFigures.tenants:type_name -> quorate.v1.PoolTenant
-	8,  // 13: quorate.v1.PoolFigures.holders:type_name -> quorate.v1.PoolHolder
-	9,  // 14: quorate.v1.PoolFigures.closings:type_name -> quorate.v1.PoolClosing
-	22, // 15: quorate.v1.GetLoadResponse.header:type_name -> quorate.v1.ReplyHeader
-	15, // 16: quorate.v1.GetLoadResponse.total:type_name -> quorate.v1.Load
-	4,  // 17: quorate.v1.GetLoadResponse.absent:type_name -> quorate.v1.Absence
-	17, // 18: quorate.v1.GetLoadResponse.paths:type_name -> quorate.v1.PathLoad
-	17, // 19: quorate.v1.GetLoadResponse.watched:type_name -> quorate.v1.PathLoad
-	18, // 20: quorate.v1.GetLoadResponse.clients:type_name -> quorate.v1.ClientLoad
-	16, // 21: quorate.v1.PathLoad.place:type_name -> quorate.v1.Place
-	15, // 22: quorate.v1.PathLoad.load:type_name -> quorate.v1.Load
-	18, // 23: quorate.v1.PathLoad.clients:type_name -> quorate.v1.ClientLoad
-	15, // 24: quorate.v1.ClientLoad.load:type_name -> quorate.v1.Load
-	16, // 25: quorate.v1.ClientLoad.place:type_name -> quorate.v1.Place
-	1,  // 26: quorate.v1.MonitorService.ListServers:input_type -> quorate.v1.ListServersRequest
-	13, // 27: quorate.v1.MonitorService.GetLoad:input_type -> quorate.v1.GetLoadRequest
-	2,  // 28: quorate.v1.MonitorService.ListServers:output_type -> quorate.v1.ListServersResponse
-	14, // 29: quorate.v1.MonitorService.GetLoad:output_type -> quorate.v1.GetLoadResponse
-	28, // [28:30] is the sub-list for method output_type
-	26, // [26:28] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	22, // 5: quorate.v1.ServerFigures.role:type_name -> quorate.v1.Role
+	13, // 6: quorate.v1.ServerFigures.now:type_name -> quorate.v1.ServerSample
+	23, // 7: quorate.v1.ServerFigures.storage:type_name -> quorate.v1.StorageSummary
+	14, // 8: quorate.v1.ServerFigures.certificates:type_name -> quorate.v1.Certificate
+	13, // 9: quorate.v1.ServerFigures.history:type_name -> quorate.v1.ServerSample
+	12, // 10: quorate.v1.ServerFigures.memory_uses:type_name -> quorate.v1.MemoryUse
+	8,  // 11: quorate.v1.ServerFigures.pool:type_name -> quorate.v1.PoolFigures
+	6,  // 12: quorate.v1.ServerFigures.recoveries:type_name -> quorate.v1.Recovery
+	7,  // 13: quorate.v1.ServerFigures.failed_joins:type_name -> quorate.v1.FailedJoins
+	9,  // 14: quorate.v1.PoolFigures.tenants:type_name -> quorate.v1.PoolTenant
+	10, // 15: quorate.v1.PoolFigures.holders:type_name -> quorate.v1.PoolHolder
+	11, // 16: quorate.v1.PoolFigures.closings:type_name -> quorate.v1.PoolClosing
+	24, // 17: quorate.v1.GetLoadResponse.header:type_name -> quorate.v1.ReplyHeader
+	17, // 18: quorate.v1.GetLoadResponse.total:type_name -> quorate.v1.Load
+	4,  // 19: quorate.v1.GetLoadResponse.absent:type_name -> quorate.v1.Absence
+	19, // 20: quorate.v1.GetLoadResponse.paths:type_name -> quorate.v1.PathLoad
+	19, // 21: quorate.v1.GetLoadResponse.watched:type_name -> quorate.v1.PathLoad
+	20, // 22: quorate.v1.GetLoadResponse.clients:type_name -> quorate.v1.ClientLoad
+	18, // 23: quorate.v1.PathLoad.place:type_name -> quorate.v1.Place
+	17, // 24: quorate.v1.PathLoad.load:type_name -> quorate.v1.Load
+	20, // 25: quorate.v1.PathLoad.clients:type_name -> quorate.v1.ClientLoad
+	17, // 26: quorate.v1.ClientLoad.load:type_name -> quorate.v1.Load
+	18, // 27: quorate.v1.ClientLoad.place:type_name -> quorate.v1.Place
+	1,  // 28: quorate.v1.MonitorService.ListServers:input_type -> quorate.v1.ListServersRequest
+	15, // 29: quorate.v1.MonitorService.GetLoad:input_type -> quorate.v1.GetLoadRequest
+	2,  // 30: quorate.v1.MonitorService.ListServers:output_type -> quorate.v1.ListServersResponse
+	16, // 31: quorate.v1.MonitorService.GetLoad:output_type -> quorate.v1.GetLoadResponse
+	30, // [30:32] is the sub-list for method output_type
+	28, // [28:30] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_monitor_proto_init() }
@@ -1770,14 +1987,14 @@ func file_quorate_v1_monitor_proto_init() {
 	file_quorate_v1_cluster_proto_init()
 	file_quorate_v1_common_proto_init()
 	file_quorate_v1_monitor_proto_msgTypes[4].OneofWrappers = []any{}
-	file_quorate_v1_monitor_proto_msgTypes[10].OneofWrappers = []any{}
+	file_quorate_v1_monitor_proto_msgTypes[12].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_monitor_proto_rawDesc), len(file_quorate_v1_monitor_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   18,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -48,7 +48,7 @@ use self::location::{DataDirSearch, Location};
 pub use self::location::{LocationError, record_location};
 pub use self::members::MemberList;
 pub use self::settings::{ClientAuth, LogFormat, PrintAddresses, Settings};
-pub use self::shell::{recover_command, set_aside_command};
+pub use self::shell::{quote_absolute, recover_command, set_aside_command};
 pub use self::size::Size;
 pub use self::takeover::TakeoverSettings;
 pub use self::tls::{TlsSettings, requires_client_certificates, tls_files};
@@ -369,7 +369,9 @@ impl Settings {
     /// Refuses to start with an empty tree while ZooKeeper's data is not imported.
     fn check_imported(&self, data_dir: &Path) -> Result<(), ConfigError> {
         let Some(unimported) = &self.zoo_cfg.unimported else { return Ok(()) };
-        if self.leave_zookeeper_data == Some(true) || self.takeover.follows() || data_dir.join(layout::META).exists() {
+        // A second import would bring back the data of the day of the migration.
+        let was_used = data_dir.join(layout::META).exists() || location::was_set_aside(data_dir);
+        if self.leave_zookeeper_data == Some(true) || self.takeover.follows() || was_used {
             return Ok(());
         }
         let cluster_name = self.cluster_name.as_deref().unwrap_or(ensemble::CLUSTER_NAME);

@@ -1,6 +1,7 @@
 //! `Server`: one running server, which owns everything that it starts. Each part has a module here that starts it.
 
 mod auth;
+mod credentials;
 mod data;
 mod disk_limits;
 mod error;
@@ -36,12 +37,13 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
+pub use self::credentials::Credentials;
 pub use self::disk_limits::VolumeError;
 pub use self::error::{Failure, StartError};
 pub use self::grpc::LocalConnector;
 use self::ports::ClientPorts;
 use self::tasks::Tasks;
-use crate::config::Config;
+use crate::config::{Config, set_aside_command};
 
 pub struct Server {
     handles: Arc<Handles>,
@@ -69,20 +71,24 @@ impl Server {
     pub fn check_certificates(config: &Config) -> Result<(), StartError> {
         auth::check(config)?;
         grpc::load_acceptor(config)?;
-        zookeeper::check_certificates(config)?;
-        peers::check_certificates(config)
+        zookeeper::load_certificates(config)?;
+        peers::load_certificates(config)?;
+        Ok(())
     }
 
     /// Recovers the data directory, or initializes an empty one, and starts the gRPC and ZooKeeper APIs.
     pub async fn start(config: &Config) -> Result<Server, StartError> {
-        // The recovery may take long, so the checks and the ports come first.
+        Server::start_with(config, Credentials::load(config)?).await
+    }
+
+    /// As [`Server::start`], with credentials that may outlast the server.
+    pub async fn start_with(config: &Config, credentials: Credentials) -> Result<Server, StartError> {
+        // The recovery may take long, so the ports come first.
         let open_files_max = raise_limit();
-        let authenticator = auth::load(config)?;
-        let tls = grpc::load_acceptor(config)?;
-        peers::check_authorities(config)?;
-        let zookeeper = zookeeper::Sockets::bind(config).await?;
-        let grpc = grpc::Socket::bind(config, tls).await?;
-        let peer = peers::Socket::bind(config).await;
+        let authenticator = credentials.authenticator;
+        let zookeeper = zookeeper::Sockets::bind(config, credentials.zookeeper).await?;
+        let grpc = grpc::Socket::bind(config, credentials.grpc).await?;
+        let peer = peers::Socket::bind(config, credentials.peers).await;
 
         let tasks = Tasks::default();
         tasks.spawn_until_stop(config.capacity.limit_memory(config.threads));
@@ -100,7 +106,8 @@ impl Server {
 
         let was_alone = replica.configured_members().is_some_and(|members| members.servers.len() == 1);
         let peers = (peers, peers::relocation(config, grpc_listeners, zookeeper_listeners));
-        let driver = Driver::new(replica, Arc::clone(&handles), disk, peers, authenticator.clone());
+        let set_aside = set_aside_command(&config.data_dir);
+        let driver = Driver::new(replica, Arc::clone(&handles), disk, peers, authenticator.clone(), set_aside);
         let stop_driver = CancellationToken::new();
         Ok(Server {
             handles,
@@ -227,6 +234,10 @@ impl Server {
                 Failure::OtherHistory { server: self.handles.published.header().server, other }
             }
             Ok(Some(Halted::Agreement(Halt::OtherFounding))) => Failure::OtherFounding,
+            Ok(Some(Halted::Agreement(Halt::Overruled { recovered_at }))) => Failure::Overruled { recovered_at },
+            Ok(Some(Halted::Agreement(Halt::Superseded { recovered_at, last }))) => {
+                Failure::Superseded { recovered_at, last }
+            }
             Ok(Some(Halted::Unsound)) => Failure::Unsound,
             Ok(Some(Halted::Outvoted)) => Failure::Outvoted,
             Ok(Some(Halted::UnknownTxn(unknown))) => Failure::UnknownTxn(unknown),

@@ -234,6 +234,13 @@ fn status_response(reply: Reply, _: &ReplyContext, header: Option<v1::ReplyHeade
         differs_since: _,
         repairs: _,
         foreign_members: _,
+        old_members: _,
+        defers_to: _,
+        founding_id: _,
+        last_txn_ms: _,
+        failed_joins: _,
+        damaged_record: _,
+        has_unrepaired_files: _,
     } = *status;
     // Zxid of the described state: the server may have applied further txns since.
     let header = header.map(|header| v1::ReplyHeader { zxid: applied.0, ..header });

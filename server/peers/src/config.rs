@@ -10,12 +10,12 @@ use tokio::sync::watch;
 
 use super::limits::CONNECTIONS_MAX;
 use super::names::{self, LastAddresses, LookUp};
-use super::tls::PeerTlsFiles;
+use super::tls::Tls;
 
 /// What this server remembers of the features of the others. A receiver records it for the next start.
 pub type LastFeatures = watch::Sender<Option<RememberedFeatures>>;
 
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Config {
     /// Addresses of the members: from this server's settings, or else from `/zookeeper/config`.
     pub addresses: BTreeMap<ServerId, MemberAddress>,
@@ -27,7 +27,7 @@ pub struct Config {
     pub last_features: LastFeatures,
     pub look_up: LookUp,
     /// `None` to use no TLS. Any host on the network can then pose as a server.
-    pub tls: Option<PeerTlsFiles>,
+    pub tls: Option<Tls>,
     /// Maximum rate of a snapshot transfer. Leaves disk and network bandwidth to the log.
     pub snapshot_bytes_per_second: u64,
     pub timing: Timing,

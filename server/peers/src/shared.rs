@@ -64,13 +64,12 @@ impl Shared {
     pub(super) fn new(
         identity: Identity,
         config: super::Config,
-        tls: Option<Tls>,
         snapshots: SnapshotDir<RealDisk>,
         sink: Arc<dyn Sink>,
     ) -> Shared {
         Shared {
             identity,
-            tls,
+            tls: config.tls,
             timing: config.timing,
             connections_max: config.connections_max,
             features: config.features,

@@ -165,9 +165,10 @@ impl TestServer {
         Storage::initialize(disk.clone(), cluster, id, quorate_storage::Completeness::Complete, Salt(1)).unwrap();
         let (Storage { snapshots, .. }, _) = Storage::open(disk, &Options::default()).unwrap();
         let (address, sink) = (listener.local_addr().unwrap(), Arc::new(Recorder::default()));
+        let tls = tls.map(|files| crate::tls::Tls::load(&files).unwrap());
         let config = Config { tls, timing, look_up, last_addresses, features, ..Config::new(BTreeMap::new()) };
         let identity = Identity { cluster, server: id };
-        let peers = Peers::start(config, identity, listener, snapshots.dir().clone(), sink.clone()).unwrap();
+        let peers = Peers::start(config, identity, listener, snapshots.dir().clone(), sink.clone());
         TestServer { id, address, sink, peers, snapshots, dir }
     }
 
@@ -223,6 +224,6 @@ fn notification(round: u64) -> Notification {
         is_answer: false,
         may_vote: None,
         unreachable: Vec::new(),
-        founding_id: None,
+        provenance: Box::default(),
     }
 }

@@ -69,7 +69,7 @@ pub(super) struct CallerCertificate {
 
 /// TLS with the current content of the certificate files.
 #[derive(Clone)]
-pub(super) struct Tls {
+pub struct Tls {
     endpoints: Arc<Rotating<Endpoints>>,
     file_status: FileStatus,
 }
@@ -133,7 +133,8 @@ impl PeerTlsFiles {
 }
 
 impl Tls {
-    pub(super) fn load(files: &PeerTlsFiles) -> Result<Tls, TlsError> {
+    /// Clones share the loaded certificates.
+    pub fn load(files: &PeerTlsFiles) -> Result<Tls, TlsError> {
         let paths = [&files.cert, &files.key, &files.ca].into_iter().flat_map(Store::paths).collect();
         let files = files.clone();
         let file_status = FileStatus::default();

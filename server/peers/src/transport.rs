@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::task::Waker;
 
 use quorate_net::connections::listener_set::{CurrentAddress, ListenerSet};
-use quorate_net::tls::{FileStatus, TlsError};
+use quorate_net::tls::FileStatus;
 use quorate_replica::MemberLines;
 use quorate_storage::{RealDisk, SnapshotDir};
 use quorate_types::{LogPosition, Members, ServerId, Zxid};
@@ -30,9 +30,6 @@ pub struct Peers {
 impl Peers {
     /// Starts to accept connections. Must be called within a Tokio runtime.
     ///
-    /// # Errors
-    /// If a certificate is unusable.
-    ///
     /// # Panics
     /// If the snapshots belong to another ensemble.
     pub fn start(
@@ -41,11 +38,10 @@ impl Peers {
         listener: TcpListener,
         snapshots: SnapshotDir<RealDisk>,
         sink: Arc<dyn Sink>,
-    ) -> Result<Peers, TlsError> {
+    ) -> Peers {
         assert_eq!(identity.cluster, snapshots.cluster_id(), "the snapshots belong to another ensemble");
-        let tls = config.tls.as_ref().map(Tls::load).transpose()?;
         let last_features = config.last_features.clone();
-        let shared = Arc::new(Shared::new(identity, config, tls, snapshots, sink));
+        let shared = Arc::new(Shared::new(identity, config, snapshots, sink));
         if let Some(tls) = shared.tls.clone() {
             shared.tasks.spawn_on(tls.keep_fresh(shared.stop.clone().cancelled_owned()), &shared.runtime);
         }
@@ -58,7 +54,7 @@ impl Peers {
                 closed
             }
         };
-        Ok(Peers { shared, listeners: Arc::new(ListenerSet::new(listener, current, serve)), last_features })
+        Peers { shared, listeners: Arc::new(ListenerSet::new(listener, current, serve)), last_features }
     }
 
     /// Returns the status of the certificate for connections between servers.

@@ -151,6 +151,15 @@ pub enum SnapshotOp {
         /// Space is short: write at full speed, and remove all older snapshots when this one is complete.
         is_urgent: bool,
     },
+    /// Like `Begin`, for a snapshot that only backups read. It is no part of the data directory, so it replaces no log,
+    /// and neither a learner nor a later start gets it.
+    BeginBackup {
+        base: SnapshotBase,
+        /// The estimated size.
+        bytes: u64,
+    },
+    /// Free the space of the last such snapshot, once the downloads that have opened it have ended. Has no answer.
+    DropBackup,
     Chunk(Bytes),
     /// Write the rest of the snapshot at full speed, because writes wait for it. Has no answer.
     Hurry,

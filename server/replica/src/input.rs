@@ -98,6 +98,8 @@ pub enum DiskInput {
         /// snapshots than the server has to keep, and if older ones could not be removed.
         oldest_kept: Option<Zxid>,
     },
+    /// The snapshot of [`crate::SnapshotOp::BeginBackup`] is complete, and has the state at this zxid.
+    BackupWritten(Zxid),
     /// Answers [`crate::SnapshotOp::Thin`].
     SnapshotsThinned {
         /// Zxid of the oldest snapshot that is kept: the log before it can be removed. `None` if there is no snapshot,

@@ -64,6 +64,16 @@ pub(crate) struct Integrity {
     next_repair_ms: u64,
 }
 
+/// Whether the state may be wrong although it is sound. A snapshot would carry that to the files and to learners.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Dispute {
+    None,
+    /// A poll will soon show whether another server has another state.
+    Polling,
+    /// Another server has another state, and no quorum has decided.
+    Open,
+}
+
 /// A reading in progress. It encodes a snapshot and drops the bytes, so it covers exactly what a snapshot holds.
 #[derive(Debug)]
 struct Check {
@@ -89,9 +99,14 @@ impl Integrity {
         self.differs_since
     }
 
-    /// Whether the state may be wrong although it is sound. A snapshot would carry that to the files and to learners.
-    pub(crate) fn is_disputed(&self) -> bool {
-        self.poll.is_some() || self.differs_since.is_some() || !self.dissenters.is_empty()
+    pub(crate) fn dispute(&self) -> Dispute {
+        if self.differs_since.is_some() || !self.dissenters.is_empty() {
+            Dispute::Open
+        } else if self.poll.is_some() {
+            Dispute::Polling
+        } else {
+            Dispute::None
+        }
     }
 
     pub(crate) fn has_work(&self) -> bool {
@@ -192,7 +207,7 @@ impl Integrity {
             self.next_repair_ms = 0;
         }
         if !is_polled {
-            if self.failures > 0 || self.is_disputed() || self.copied.is_some() {
+            if self.failures > 0 || self.dispute() != Dispute::None || self.copied.is_some() {
                 self.request_poll(cx);
             }
         } else if self.poll.is_some() {

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use core::hash::BuildHasher;
 use foldhash::fast::FixedState;
 use quorate_tree::Tree;
-use quorate_types::{FoundingId, Frame, FrameKind, LogPosition, Now, ServerId, Zxid};
+use quorate_types::{FoundingId, Frame, FrameKind, LogPosition, Now, ServerId, TimelineId, Zxid};
 use quorate_zab::{Configs, DurableState, Promise, SnapshotBase, VotingStatus, Zab};
 
 use crate::config::Config;
@@ -56,6 +56,8 @@ pub struct Recovery {
     tree: Tree,
     log: quorate_zab::History,
     watch_history: ChangeHistory,
+    /// The timelines that restores among the replayed txns have ended.
+    ended_timelines: Vec<TimelineId>,
     last_pushed: Option<Zxid>,
     /// Number of pushed records after the snapshot.
     replayed_records: u64,
@@ -75,6 +77,7 @@ impl Recovery {
             state: RecoveredState { commit: state.commit.max(base), ..state },
             config,
             tree,
+            ended_timelines: Vec::new(),
             last_pushed: None,
             replayed_records: 0,
             replayed_bytes: 0,
@@ -135,6 +138,9 @@ impl Recovery {
         match frame.kind() {
             FrameKind::Txn => {
                 let txn = decode(zxid, frame.payload())?;
+                if txn.replaces_state() {
+                    self.ended_timelines.extend(self.tree.timeline().map(|timeline| timeline.id));
+                }
                 let changes = self.tree.apply(zxid, &txn);
                 self.watch_history.add_acl_changes(zxid, self.tree.acl_changes());
                 self.watch_history.add_protections(zxid, &txn);
@@ -187,7 +193,11 @@ impl Recovery {
         let snapshot = (snapshot_zxid != Zxid::ZERO).then_some(base.position);
         let durable_state =
             DurableState { promise, voting_status, may_bootstrap, history: self.log, commit, log_start, snapshot };
-        let zab = Zab::new(zab_config, durable_state);
+        let mut zab = Zab::new(zab_config, durable_state);
+        let present_timeline = self.tree.timeline().map(|timeline| timeline.id);
+        for timeline in self.ended_timelines.into_iter().chain(present_timeline) {
+            zab.note_timeline(timeline);
+        }
         let watches = Watches::new(
             self.watch_history,
             WatchConfig {

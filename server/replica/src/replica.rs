@@ -9,7 +9,7 @@ mod queries;
 mod workload;
 
 use quorate_tree::{Flip, Tree};
-use quorate_types::{Code, Error, LogHints, Now, OutboxId, Role};
+use quorate_types::{Code, Error, LogHints, Now, OutboxId, Role, Zxid};
 use quorate_zab::{Digest, Zab};
 
 pub use self::workload::Workload;
@@ -85,13 +85,7 @@ pub struct Replica {
 }
 
 impl Replica {
-    pub(crate) fn new(
-        config: Config,
-        zab: Zab,
-        tree: Tree,
-        newest_snapshot: quorate_types::Zxid,
-        watches: Watches,
-    ) -> Replica {
+    pub(crate) fn new(config: Config, zab: Zab, tree: Tree, newest_snapshot: Zxid, watches: Watches) -> Replica {
         let (seed, staleness_ms) = (config.hash_seed, config.staleness_ms);
         Replica {
             cx: Context::new(config.clone(), Agreement::new(config.server, zab), tree),
@@ -185,12 +179,15 @@ impl Replica {
             has_watch_work = replica.watches.work(&mut replica.cx.tree, &mut replica.rooms, &mut replica.cx.effects);
             replica.staleness.flush(replica.cx.tree.applied(), now.monotonic_ms);
             replica.keep_alives.flush(&mut replica.cx);
+            if let Some(timeline) = replica.cx.tree.timeline() {
+                replica.cx.agreement.zab.note_timeline(timeline.id);
+            }
             let digest = Digest { zxid: replica.cx.tree.applied(), value: replica.cx.tree.digest() };
             replica.cx.agreement.flush(digest);
             replica.settle();
             replica.cx.pipeline.turn += 1;
             if replica.cx.effects.halted.is_none() && replica.installation.is_none() {
-                replica.snapshots.hold_if(replica.integrity.is_disputed(), &replica.disk_space, &mut replica.cx);
+                replica.snapshots.hold_if(replica.integrity.dispute(), &replica.disk_space, &mut replica.cx);
                 replica.snapshots.begin_if_due(&replica.in_flight, &replica.disk_space, &mut replica.cx);
                 replica.check_integrity();
             }
@@ -229,6 +226,11 @@ impl Replica {
     /// For the simulator: see [`Tree::flip`].
     pub fn flip(&mut self, flip: Flip<'_>) -> bool {
         self.cx.tree.flip(flip)
+    }
+
+    /// For the simulator: see [`Zab::flip_cached_record`].
+    pub fn flip_cached_record(&mut self, age: usize, bit: usize) -> Option<Zxid> {
+        self.cx.agreement.zab.flip_cached_record(age, bit)
     }
 
     fn check_integrity(&mut self) {
@@ -371,6 +373,7 @@ impl Replica {
                     self.expiry.save_ages_soon();
                 }
             }
+            DiskInput::BackupWritten(zxid) => self.snapshots.on_backup_written(zxid, &mut self.cx),
             DiskInput::SnapshotsThinned { oldest_kept } => self.snapshots.on_thinned(oldest_kept, &mut self.cx),
             DiskInput::SnapshotFailed => self.snapshots.on_failed(self.disk_space.is_full(), &mut self.cx),
             DiskInput::LogDamaged { token, is_new } => self.snapshots.on_log_damaged(token, is_new, &self.cx),

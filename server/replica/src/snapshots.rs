@@ -6,6 +6,10 @@
 //! A snapshot begins when enough was logged since the last one, when disk space is short, or when a client requests a
 //! snapshot of the current state. If several clients request one while an earlier snapshot is being written, they share
 //! the next snapshot. A snapshot also begins when data on the disk turns out to be damaged: see `repair`.
+//!
+//! In two cases, clients get a snapshot that serves only their backups: while another server disputes the state, which
+//! must then reach neither the files nor learners; and while the disk cannot take the snapshot for a repair, when the
+//! memory may be the last copy of the state.
 
 mod repair;
 
@@ -14,7 +18,7 @@ use alloc::vec::Vec;
 
 use quorate_tree::{SnapshotEncoder, Tree};
 use quorate_types::{Code, Error, LogPosition, OutboxId, Reply, Response, Tag, Zxid};
-use quorate_zab::{ConnectionId, Input, LogRead};
+use quorate_zab::{ConnectionId, Input, LogRead, SnapshotBase};
 
 use self::repair::Repair;
 use crate::context::Context;
@@ -22,10 +26,14 @@ use crate::disk_space::DiskSpace;
 use crate::effect::{DiskOp, SnapshotOp};
 use crate::in_flight::InFlightWrites;
 use crate::input::{Checked, Damage, SpaceLevel};
+use crate::integrity::Dispute;
 use crate::limits::{
     RESERVE_BYTES_MIN, RESERVE_INTERVAL_MS, RESERVE_RETRY_MS, SHORT_SNAPSHOT_DIVISOR, SLICE_BYTES, SNAPSHOT_RETRY_MS,
     SNAPSHOT_SLICE_BYTES, SNAPSHOT_WAITERS_MAX, SNAPSHOT_ZNODE_BYTES,
 };
+
+/// How long a snapshot for backups is kept for its clients, whose downloads open it as soon as they have the reply.
+const BACKUP_KEPT_MS: u64 = 10_000;
 
 #[derive(Debug)]
 pub(crate) struct Snapshots {
@@ -53,6 +61,11 @@ pub(crate) struct Snapshots {
     was_unsound: bool,
     /// See [`Snapshots::hold_if`].
     is_held: bool,
+    dispute: Dispute,
+    /// That of the snapshot that was begun last.
+    purpose: Purpose,
+    /// When the last snapshot that serves only backups is dropped.
+    drop_backup_at_ms: Option<u64>,
 }
 
 #[derive(Debug)]
@@ -84,6 +97,14 @@ enum State {
     Verifying,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Purpose {
+    /// The snapshot replaces the log before it, and serves starts, learners and backups.
+    All,
+    /// See [`SnapshotOp::BeginBackup`].
+    Backups,
+}
+
 impl Snapshots {
     pub(crate) fn new(newest: Zxid) -> Snapshots {
         Snapshots {
@@ -100,12 +121,19 @@ impl Snapshots {
             repair: Repair::default(),
             was_unsound: false,
             is_held: false,
+            dispute: Dispute::None,
+            purpose: Purpose::All,
+            drop_backup_at_ms: None,
         }
     }
 
     /// The zxid of the newest verified snapshot.
     pub(crate) fn newest(&self) -> Zxid {
         self.newest
+    }
+
+    pub(crate) fn has_unrepaired_files(&self) -> bool {
+        self.repair.is_pending()
     }
 
     /// Whether, since the last call, a snapshot was abandoned because its content did not have the digest of the state.
@@ -158,10 +186,11 @@ impl Snapshots {
         None
     }
 
-    /// While the state is disputed, a snapshot begins or finishes only if a client or the disk needs it.
-    pub(crate) fn hold_if(&mut self, is_disputed: bool, disk_space: &DiskSpace, cx: &mut Context) {
-        let is_routine = self.waiters.is_empty() && disk_space.level() == SpaceLevel::Ample;
-        self.is_held = is_disputed && is_routine && self.repair.due(cx).is_none();
+    /// During a dispute, a snapshot for the data directory begins or finishes only if the disk needs it.
+    pub(crate) fn hold_if(&mut self, dispute: Dispute, disk_space: &DiskSpace, cx: &mut Context) {
+        let is_routine = disk_space.level() == SpaceLevel::Ample && self.repair.due(cx).is_none();
+        self.dispute = dispute;
+        self.is_held = is_routine && dispute != Dispute::None;
         self.finish_if_logged(cx);
     }
 
@@ -179,7 +208,12 @@ impl Snapshots {
         // A snapshot that does not fit into the reserved space would take the log space that deletes need, and fail.
         let fits = level < SpaceLevel::Low || self.reserved_bytes >= state_bytes(&cx.tree);
         let damage = self.repair.due(cx);
-        let is_due = fits && (has_logged_enough || is_urgent || damage.is_some()) || !self.waiters.is_empty();
+        let is_repair_blocked = self.repair.is_pending() && (!fits || self.repair.is_paused(cx.now_ms()));
+        if !self.waiters.is_empty() && (self.dispute == Dispute::Open || is_repair_blocked) {
+            return self.begin_backup(cx);
+        }
+        let is_requested = !self.waiters.is_empty() && self.dispute == Dispute::None;
+        let is_due = fits && (has_logged_enough || is_urgent || damage.is_some()) || is_requested;
         let may_begin = matches!(self.state, State::Idle) && !self.is_held;
         if !is_due || !may_begin || cx.tree.applied() == self.newest && damage.is_none() {
             return;
@@ -190,15 +224,31 @@ impl Snapshots {
         self.retry_at_ms = cx.now_ms() + SNAPSHOT_RETRY_MS;
         self.records_before = in_flight.submitted_records;
         self.bytes_before = in_flight.submitted_bytes;
-        // The snapshot contains what is applied, and only committed records are applied.
-        let base = cx.agreement.snapshot_base();
-        assert_eq!(base.position.zxid, cx.tree.applied(), "the base of a snapshot is not that of the state");
         let is_urgent = level != SpaceLevel::Ample || damage == Some(Damage::Log);
-        cx.effects.snapshot.push(SnapshotOp::Begin { base, is_urgent });
-        let (zxid, znodes) = (cx.tree.applied(), cx.tree.znode_count() as u64);
+        cx.effects.snapshot.push(SnapshotOp::Begin { base: base_of_state(cx), is_urgent });
         self.repair.on_snapshot_begun(damage);
+        self.begin_encoding(Purpose::All, cx);
+    }
+
+    /// Begins a snapshot that serves only backups, once the snapshot thread is free. It discards a snapshot that waits.
+    fn begin_backup(&mut self, cx: &mut Context) {
+        match self.state {
+            State::Writing { .. } | State::Verifying => return,
+            State::Idle | State::AwaitingLog { .. } => {}
+        }
+        if cx.tree.restoring().is_some() {
+            return self.fail_waiters(&restore_in_progress(), cx);
+        }
+        cx.effects.snapshot.push(SnapshotOp::BeginBackup { base: base_of_state(cx), bytes: state_bytes(&cx.tree) });
+        self.begin_encoding(Purpose::Backups, cx);
+    }
+
+    fn begin_encoding(&mut self, purpose: Purpose, cx: &mut Context) {
+        let zxid = cx.tree.applied();
+        let znodes = cx.tree.znode_count() as u64;
         let encoder = Box::new(SnapshotEncoder::new(&mut cx.tree));
         self.state = State::Writing { encoder, zxid, znodes, is_hurried: false };
+        self.purpose = purpose;
         self.write_next_chunk(cx);
     }
 
@@ -224,8 +274,13 @@ impl Snapshots {
         };
         if let State::Writing { encoder, zxid, znodes, .. } = core::mem::replace(&mut self.state, State::Idle) {
             encoder.close(&mut cx.tree);
-            self.state = State::AwaitingLog { zxid, digest, znodes };
-            self.finish_if_logged(cx);
+            match self.purpose {
+                Purpose::All => {
+                    self.state = State::AwaitingLog { zxid, digest, znodes };
+                    self.finish_if_logged(cx);
+                }
+                Purpose::Backups => self.finish(digest, znodes, cx),
+            }
         }
     }
 
@@ -235,9 +290,13 @@ impl Snapshots {
             && zxid <= cx.agreement.zab.durable()
             && !self.is_held
         {
-            cx.effects.snapshot.push(SnapshotOp::Finish { digest, znodes });
-            self.state = State::Verifying;
+            self.finish(digest, znodes, cx);
         }
+    }
+
+    fn finish(&mut self, digest: u128, znodes: u64, cx: &mut Context) {
+        cx.effects.snapshot.push(SnapshotOp::Finish { digest, znodes });
+        self.state = State::Verifying;
     }
 
     /// Handles a verified snapshot, and removes the log before the oldest remaining snapshot. Returns `false` if a
@@ -249,7 +308,7 @@ impl Snapshots {
         }
         (self.state, self.newest) = (State::Idle, position.zxid);
         self.repair.on_snapshot_written(position.zxid);
-        self.answer_waiters(cx);
+        self.answer_waiters(self.newest, cx);
         cx.agreement.step(cx.now.monotonic_ms, Input::SnapshotTaken(position));
         // The snapshot has used the reserved space.
         (self.reserved_bytes, self.reserve_again_at_ms) = (0, 0);
@@ -257,9 +316,26 @@ impl Snapshots {
         true
     }
 
-    /// Answers the clients for which the newest snapshot is new enough.
-    fn answer_waiters(&mut self, cx: &mut Context) {
-        let zxid = self.newest;
+    pub(crate) fn on_backup_written(&mut self, zxid: Zxid, cx: &mut Context) {
+        self.drop_backup_at_ms = Some(cx.now_ms() + BACKUP_KEPT_MS);
+        // Otherwise a leader's snapshot has replaced the state since.
+        if matches!(self.state, State::Verifying) {
+            self.state = State::Idle;
+            self.answer_waiters(zxid, cx);
+        }
+    }
+
+    /// Drops the last snapshot for backups, unless the snapshot thread may just have replaced it by the next one.
+    fn drop_backup_if_due(&mut self, cx: &mut Context) {
+        let is_due = self.drop_backup_at_ms.is_some_and(|at_ms| cx.now_ms() >= at_ms);
+        if is_due && !matches!(self.state, State::Verifying) {
+            self.drop_backup_at_ms = None;
+            cx.effects.snapshot.push(SnapshotOp::DropBackup);
+        }
+    }
+
+    /// Answers the clients for which the snapshot at `zxid` is new enough.
+    fn answer_waiters(&mut self, zxid: Zxid, cx: &mut Context) {
         let served = self.waiters.partition_point(|waiter| waiter.zxid <= zxid);
         for SnapshotWaiter { outbox, tag, .. } in self.waiters.drain(..served) {
             cx.answer_at(zxid, outbox, tag, Ok(Reply::SnapshotTaken { zxid }));
@@ -277,7 +353,7 @@ impl Snapshots {
     pub(crate) fn on_checked(&mut self, checked: Checked, cx: &mut Context) {
         self.repair.on_checked(checked, cx);
         if self.repair.has_usable_snapshot() {
-            self.answer_waiters(cx);
+            self.answer_waiters(self.newest, cx);
         }
     }
 
@@ -294,6 +370,7 @@ impl Snapshots {
         self.repair.release(cx);
         self.purge_log(cx);
         self.repair.check_if_due(cx);
+        self.drop_backup_if_due(cx);
         self.reserve_space(disk_space, cx);
     }
 
@@ -356,7 +433,13 @@ impl Snapshots {
         if let State::Writing { encoder, .. } = core::mem::replace(&mut self.state, State::Idle) {
             encoder.close(&mut cx.tree);
         }
-        self.repair.on_snapshot_failed(cx.now_ms());
+        if self.purpose == Purpose::All {
+            self.repair.on_snapshot_failed(cx.now_ms());
+            if self.repair.is_pending() {
+                // The clients that wait get a snapshot that serves only their backups.
+                return;
+            }
+        }
         let (code, detail) = match is_disk_full {
             true => (
                 Code::DiskFull,
@@ -373,6 +456,13 @@ impl Snapshots {
             cx.answer(outbox, tag, Err(error.clone()));
         }
     }
+}
+
+/// A snapshot contains what is applied, and only committed records are applied.
+fn base_of_state(cx: &Context) -> SnapshotBase {
+    let base = cx.agreement.snapshot_base();
+    assert_eq!(base.position.zxid, cx.tree.applied(), "the base of a snapshot is not that of the state");
+    base
 }
 
 /// Estimated size of a snapshot, in bytes.

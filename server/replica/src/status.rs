@@ -46,6 +46,13 @@ impl Replica {
             differs_since: self.integrity.differs_since(),
             repairs: self.cx.config.repairs,
             foreign_members: self.cx.agreement.zab.foreign_members(),
+            old_members: self.cx.agreement.zab.old_members(),
+            defers_to: self.cx.agreement.zab.defers_to(),
+            founding_id: self.cx.agreement.zab.lineage().founding_id,
+            last_txn_ms: self.cx.tree.last_time_ms(),
+            failed_joins: self.cx.agreement.zab.failed_joins(),
+            damaged_record: self.cx.agreement.zab.damaged_record(),
+            has_unrepaired_files: self.snapshots.has_unrepaired_files(),
         }
     }
 

@@ -334,13 +334,14 @@ impl SnapshotThread {
                     SnapshotError::Io(error) if error.is_too_many_files() => RAISE_FILE_LIMIT,
                     _ => "check the disk",
                 };
-                tracing::error!(error = %error, "cannot write snapshot: {remedy}. The log still has all txns");
+                tracing::error!(error = %error, "cannot write snapshot: {remedy}");
                 self.metrics.snapshot_failed();
                 DiskInput::SnapshotFailed
             }
         };
         match &input {
             DiskInput::Checked(checked) if checked.damage.is_some() => _ = self.metrics.damaged_files.inc(),
+            DiskInput::BackupWritten(zxid) => tracing::info!(%zxid, "temporary snapshot written for a backup"),
             DiskInput::SnapshotWritten { position, .. } => {
                 let took = self.snapshot_began.elapsed();
                 let took_ms = took.as_millis() as u64;

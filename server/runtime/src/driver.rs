@@ -35,6 +35,7 @@ use crate::scheduler::{Scheduler, Ticked};
 use crate::takeover_view::TakeoverView;
 use crate::telemetry::metrics::tenants::TenantSample;
 use crate::telemetry::status_reporter::StatusReporter;
+use crate::telemetry::trouble_log::TroubleLog;
 
 /// Maximum duration of a normal turn. A longer turn delays all clients, and is counted as a stall.
 const STALL: Duration = Duration::from_millis(20);
@@ -53,6 +54,7 @@ pub struct Driver {
     surroundings: Surroundings,
     peering: Peering,
     status_reporter: StatusReporter,
+    trouble_log: TroubleLog,
     /// Notifies open streams and connections when `tenants` changes.
     authenticator: Authenticator,
     /// The published registry of tenants.
@@ -74,12 +76,14 @@ impl Driver {
         disk: Disk,
         (peers, relocation): (Option<Peers>, Option<Relocation>),
         authenticator: Authenticator,
+        set_aside_command: String,
     ) -> Driver {
         let (calls, audit) = (handles.inbox.calls_outbox(), handles.audit.clone().map(RequestTracker::new));
         let scheduler = Scheduler::new(calls, &mut replica, handles.clock.now());
         Driver {
             peering: Peering::new(peers, relocation, &mut replica, handles.clock.now()),
             status_reporter: StatusReporter::new(Arc::clone(&handles.metrics)),
+            trouble_log: TroubleLog::new(set_aside_command),
             tenants: Arc::clone(replica.tree().tenants()),
             takeover: TakeoverView::of(&replica, false),
             scheduler,
@@ -281,6 +285,7 @@ impl Driver {
         }
         self.handles.published.set_disk_low(self.replica.workload().is_disk_low());
         self.handles.published.set(status.role, status.epoch, status.applied, self.replica.tree().timeline(), is_ready);
+        self.trouble_log.update(status);
     }
 
     /// Whether no requests wait in the inbox or in its queues, the log is durable, and all writes that a leader can

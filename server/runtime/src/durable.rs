@@ -3,11 +3,13 @@
 
 mod confirmation;
 mod file_check;
+mod fork;
 mod log_work;
 mod recover;
 mod snapshot_work;
 
 pub use confirmation::{Confirmation, NextConfirmation};
+pub use fork::{Fork, assignment_marker};
 pub use log_work::{LogDone, LogWork};
 pub use recover::{RecoverError, Recovered, recover, recover_real};
 pub use snapshot_work::SnapshotWork;

@@ -19,3 +19,4 @@ use self::process::TextFormat;
 pub fn process_metrics() -> String {
     process::usage().map(|usage| usage.standard_metrics(TextFormat::OpenMetrics)).unwrap_or_default()
 }
+pub mod trouble_log;

@@ -72,7 +72,7 @@ impl PointInTimeState {
         let limit = until.last_zxid(dir, &log)?;
         let base = match backup {
             Some(backup) => Base::read(backup)?,
-            None => Base::newest_snapshot(dir, &log, limit)?,
+            None => Base::newest_snapshot(dir, &log, limit)?.ok_or_else(|| too_old(dir, &log, limit))?,
         };
         base.check_log_continues(dir, &log)?;
         let (zxid, time_ms) = (base.position().zxid, base.tree.last_time_ms());
@@ -93,12 +93,13 @@ impl PointInTimeState {
         Ok(state)
     }
 
-    /// Replays the whole log, from the newest snapshot in `dir`.
-    pub(super) fn newest(dir: &Path, log: &ReadOnlyLog<RealDisk>) -> Result<PointInTimeState, Failure> {
+    /// Replays the whole log, from the newest snapshot in `dir`. `None` if no readable snapshot reaches the log.
+    pub(super) fn newest(dir: &Path, log: &ReadOnlyLog<RealDisk>) -> Result<Option<PointInTimeState>, Failure> {
         let last = log.last().zxid;
         let base = Base::newest_snapshot(dir, log, last)?;
+        let Some(base) = base.filter(|base| base.position().zxid >= log.start().zxid) else { return Ok(None) };
         base.check_log_continues(dir, log)?;
-        base.replay(dir, log, last)
+        base.replay(dir, log, last).map(Some)
     }
 
     pub(super) fn into_parts(self) -> (VerifiedSnapshot, Tree) {
@@ -207,6 +208,13 @@ impl ReplayLimit {
     }
 }
 
+/// The error for a `limit` before all readable snapshots.
+fn too_old(dir: &Path, log: &ReadOnlyLog<RealDisk>, limit: Zxid) -> Failure {
+    let snapshots = log.snapshots().unwrap_or_default();
+    let oldest = snapshots.last().map_or(log.start().zxid, |(zxid, _)| *zxid);
+    Failure::Other(format!("{} reaches back to {oldest} only: use a backup of {limit} or earlier", dir.display()))
+}
+
 /// Returns the time of a txn; `None` for other records.
 fn time_of(frame: &Frame) -> Result<Option<i64>, String> {
     match frame.kind() {
@@ -230,20 +238,18 @@ impl Base {
     }
 
     /// The server's newest readable snapshot up to `limit`.
-    fn newest_snapshot(dir: &Path, log: &ReadOnlyLog<RealDisk>, limit: Zxid) -> Result<Base, Failure> {
+    fn newest_snapshot(dir: &Path, log: &ReadOnlyLog<RealDisk>, limit: Zxid) -> Result<Option<Base>, Failure> {
         let snapshots = log.snapshots().map_err(|error| Failure::Other(format!("{}: {error}", dir.display())))?;
         for (_, file) in snapshots.iter().filter(|(zxid, _)| *zxid <= limit) {
             match Base::read(&dir.join(file)) {
-                Ok(base) => return Ok(base),
+                Ok(base) => return Ok(Some(base)),
                 Err(failure) => print_message(format_args!("-- {failure}; trying an older snapshot")),
             }
         }
         if log.start().zxid == Zxid::ZERO {
-            return Ok(Base { name: "an empty tree".to_owned(), header: None, tree: Tree::new(random_u64()?) });
+            return Ok(Some(Base { name: "an empty tree".to_owned(), header: None, tree: Tree::new(random_u64()?) }));
         }
-        let oldest = snapshots.last().map_or(log.start().zxid, |(zxid, _)| *zxid);
-        let dir = dir.display();
-        Err(Failure::Other(format!("{dir} reaches back to {oldest} only: use a backup of {limit} or earlier")))
+        Ok(None)
     }
 
     fn position(&self) -> LogPosition {

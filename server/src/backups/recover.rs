@@ -2,22 +2,19 @@
 //! standalone server. The next start assigns such data to any server: see `Ownership`.
 
 use std::fmt::Write as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use quorate_cli::{Failure, Printer, print_message};
-use quorate_storage::{
-    Bootstrap, Completeness, ReadOnlyLog, RealDisk, Replacement, Salt, SnapshotFooter, SnapshotHeader, layout,
-};
-use quorate_tree::{CHUNK_BYTES_MAX, SnapshotEncoder, Tree, strip_timeline};
-use quorate_types::{ClusterId, Epoch, ServerId, Zxid};
-use quorate_zab::Configs;
+use quorate_cli::{Failure, Printer, print_message, rfc3339};
+use quorate_runtime::durable::Fork;
+use quorate_server::config::set_aside_command;
+use quorate_storage::{Completeness, ReadOnlyLog, RealDisk, Replacement, Salt, SnapshotHeader, layout};
+use quorate_types::{ClusterId, FoundingId, Zxid};
 use serde::Serialize;
 
 use super::SnapshotDocument;
 use super::point_in_time::PointInTimeState;
-use super::snapshot_verifier::VerifiedSnapshot;
 use crate::{logs, random_u64};
 
 pub(super) const EXAMPLES: &str = "\
@@ -35,9 +32,11 @@ or in an ensemble, whose other servers copy the data.
 
 If the server belonged to an ensemble:
   1. Stop all its servers. Those that run could go on without this one.
-  2. Compare the zxids that --dry-run shows on each host. The highest one has
-     every acknowledged write, if a majority of the servers is left.
-  3. Recover that directory only. Start the others with empty directories.
+  2. Run --dry-run on each host. If `founding` differs, some disks are from
+     another installation: `written` helps you to tell which. Leave those out.
+  3. Compare the zxids of the others. The highest one has every acknowledged
+     write, if a majority of the servers is left.
+  4. Recover that directory only, and run `quorate set-aside` on the other hosts.
 
 The old data is moved to before-recovery-* in the same directory, and nothing
 deletes it. If the command is interrupted, run it again.";
@@ -62,6 +61,12 @@ struct RecoveryDocument<'a> {
     data_dir: &'a str,
     /// Servers of the ensemble, according to the data.
     members: Vec<u8>,
+    /// Zxids can be compared only within one founding. Null for the data of older releases.
+    founding_id: Option<String>,
+    /// Tells the histories of disks without a founding id apart.
+    timeline_id: Option<String>,
+    /// The time of the last txn.
+    written: String,
     /// The server had lost data, and was copying it from another one.
     incomplete: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -95,15 +100,30 @@ impl Recover {
         let damage = parts.iter().find_map(ReadOnlyLog::damage).cloned();
         let log = parts.pop().ok_or_else(|| failed(&"there is no log"))?;
         let greatest = log.greatest_zxid().map_err(|error| failed(&error))?;
-        let (verified, tree) = PointInTimeState::newest(dir, &log)?.into_parts();
+        let Some(newest) = PointInTimeState::newest(dir, &log)? else {
+            return Err(failed(&format_args!(
+                "no snapshot can be read from which the log continues. Run {}, and start the server. Unless other \
+                 servers have the data, restore a backup with `quorate restore FILE --force-cluster`: the writes \
+                 after that backup are lost",
+                set_aside_command(dir)
+            )));
+        };
+        let (verified, tree) = newest.into_parts();
         let zxid = verified.header.position.zxid;
         if zxid == Zxid::ZERO {
-            return Err(failed(&"this server has no data: start it with an empty directory"));
+            return Err(failed(&format_args!(
+                "this server has no data that can be read: start it after {}",
+                set_aside_command(dir)
+            )));
         }
+        let configs = logs::configs_of(&verified.header)?;
         let name = dir.display().to_string();
         let mut document = RecoveryDocument {
             data_dir: &name,
-            members: members_of(&verified.header)?,
+            members: configs.servers().keys().map(|server| server.0).collect(),
+            founding_id: configs.founding_id().map(|id| id.to_string()),
+            timeline_id: tree.timeline().map(|timeline| timeline.id.to_string()),
+            written: rfc3339(tree.last_time_ms()),
             incomplete: log.meta().completeness != Completeness::Complete,
             damage: damage.map(|damage| damage.to_string()),
             lost_to: (log.damage().is_some() && greatest > zxid).then(|| greatest.to_string()),
@@ -121,8 +141,9 @@ impl Recover {
         )?;
         let promised = log.meta().accepted_epoch.max(greatest.epoch());
         drop(log);
-        let (cluster, salt) = (ClusterId(random_u64()?), Salt(random_u64()?));
-        write(locked, (cluster, salt), verified, tree, promised).map_err(|error| failed(&error))?;
+        let SnapshotHeader { position, epochs, .. } = verified.header;
+        let fork = Fork { tree, position, epochs, lineage: configs.lineage().clone(), promised };
+        write(fork, locked, dir)?;
         document.recovered = true;
         document.print(printer)
     }
@@ -139,6 +160,10 @@ impl RecoveryDocument<'_> {
     fn lines(&self) -> Vec<String> {
         let members: Vec<String> = self.members.iter().map(u8::to_string).collect();
         let mut lines = vec![format!("data     {}", self.data_dir), format!("members  {}", members.join(", "))];
+        let founding = self.founding_id.as_deref().unwrap_or("unknown");
+        let timeline = self.timeline_id.as_deref().unwrap_or("unknown");
+        lines.push(format!("founding {founding}, timeline {timeline}"));
+        lines.push(format!("written  {}", self.written));
         if self.incomplete {
             lines.push("warning  this server had lost data before: it may lack acknowledged writes".to_owned());
         }
@@ -155,9 +180,14 @@ impl RecoveryDocument<'_> {
             false => format!("old data would move to {}", self.old_data),
         });
         if self.members.len() > 1 {
+            lines.push(format!("writes after {} that only other servers have are not in this state", self.state.zxid));
             let advice = match self.recovered {
-                true => "start the other servers with empty data directories: they copy this state",
-                false => "stop all members first, and recover only the directory with the highest zxid",
+                true => {
+                    "run `quorate set-aside DATA_DIR` on the other hosts, and start all servers: they copy this state"
+                }
+                false => {
+                    "stop all members first, and recover only the directory with the highest zxid of the right founding"
+                }
             };
             lines.push(advice.to_owned());
         }
@@ -165,45 +195,14 @@ impl RecoveryDocument<'_> {
     }
 }
 
-/// The servers of the ensemble at the end of the log; empty for imported data, which names none.
-fn members_of(header: &SnapshotHeader) -> Result<Vec<u8>, Failure> {
-    if header.config.is_empty() {
-        return Ok(Vec::new());
-    }
-    let configs = Configs::decode(&mut quorate_types::codec::Reader::new(header.config.clone()));
-    let configs = configs.map_err(|error| Failure::Other(logs::undecodable(error)))?;
-    Ok(configs.servers().keys().map(|server| server.0).collect())
-}
-
-/// Replaces the data by the state of a standalone server that accepts only epochs after `promised`.
-fn write(
-    locked: Replacement<RealDisk>,
-    (cluster_id, salt): (ClusterId, Salt),
-    verified: VerifiedSnapshot,
-    mut tree: Tree,
-    promised: Epoch,
-) -> anyhow::Result<()> {
-    let server = ServerId::MIN;
-    let bootstrap: Bootstrap<RealDisk> = locked.begin(cluster_id, server, salt)?;
-    let config = Configs::new([server]).encode();
-    let mut writer = bootstrap.begin_snapshot(&SnapshotHeader { cluster_id, config, ..verified.header })?;
+fn write(fork: Fork, locked: Replacement<RealDisk>, dir: &Path) -> Result<(), Failure> {
+    let cluster_id = ClusterId(random_u64()?);
+    let founding_id = FoundingId(random_u64()?);
+    let salt = Salt(random_u64()?);
     let progress = ProgressBar::with_draw_target(Some(0), ProgressDrawTarget::stderr());
-    progress.set_style(ProgressStyle::with_template("writing {bytes}, {bytes_per_sec}")?);
-    let mut digest = verified.digest;
-    let mut encoder = SnapshotEncoder::new(&mut tree);
-    let mut is_first = true;
-    while let Some(mut chunk) = encoder.next_chunk(&tree, CHUNK_BYTES_MAX) {
-        if std::mem::take(&mut is_first) {
-            // The lost records may have been seen by clients, so their zxids are not valid any more.
-            let (stripped, term) = strip_timeline(chunk);
-            (chunk, digest) = (stripped, digest.wrapping_sub(term));
-        }
-        writer.write_chunk(&chunk)?;
-        progress.inc(chunk.len() as u64);
-    }
+    progress
+        .set_style(ProgressStyle::with_template("writing {bytes}, {bytes_per_sec}").expect("the template is valid"));
+    let written = fork.write(locked, cluster_id, founding_id, salt, |bytes| progress.inc(bytes as u64));
     progress.finish_and_clear();
-    let footer = SnapshotFooter { digest, counts: [verified.znodes, 0, 0, 0] };
-    let written = writer.finish(&footer, || true)?.ok_or_else(|| anyhow::anyhow!("the snapshot was aborted"))?;
-    bootstrap.finish(&written, promised)?;
-    Ok(())
+    written.map_err(|error| Failure::Other(format!("{}: {error}", dir.display())))
 }

@@ -200,7 +200,8 @@ impl Restore {
         // For a new snapshot, a server deletes its oldest one, which the next attempt with --log may need.
         if let Some(dir) = &self.log {
             let log = logs::open(dir)?.pop().expect("a log has at least one part");
-            return Ok(PointInTimeState::newest(dir, &log)?.tree);
+            let unreadable = || Failure::Other(format!("{}: no snapshot can be read", dir.display()));
+            return Ok(PointInTimeState::newest(dir, &log)?.ok_or_else(unreadable)?.tree);
         }
         let call = client.snapshot().options(CallOptions { timeout: Some(SNAPSHOT_TIMEOUT), ..CallOptions::default() });
         Ok(backup::receive(call, &mut io::sink(), "the state").await?.1)

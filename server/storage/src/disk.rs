@@ -22,6 +22,10 @@ pub trait Disk: Clone + Send + 'static {
     /// Creates a file, which must not exist, for reading and writing.
     fn create(&self, path: &str) -> io::Result<Self::File>;
 
+    /// Creates a file without a name for about `bytes`, which ends with its last handle. It is on another volume if this
+    /// one cannot spare the space.
+    fn create_unnamed(&self, bytes: u64) -> io::Result<Self::File>;
+
     /// Opens an existing file for reading and writing.
     fn open(&self, path: &str) -> io::Result<Self::File>;
 
@@ -62,7 +66,10 @@ pub trait Disk: Clone + Send + 'static {
 
 /// An open file of a [`Disk`].
 #[allow(clippy::len_without_is_empty, reason = "a file's length is an operation that may fail, not a container's size")]
-pub trait DiskFile: Send + 'static {
+pub trait DiskFile: Sized + Send + 'static {
+    /// Another handle of the same file.
+    fn try_clone(&self) -> io::Result<Self>;
+
     /// Writes all parts, one after the other, from `offset` on.
     fn write_at(&mut self, parts: &[&[u8]], offset: u64) -> io::Result<()>;
 

@@ -11,6 +11,7 @@
 //! gen-<n>/start-over.tmp            the other generations are damaged, and have yet to be set aside
 //! damaged-<n>/                      a damaged generation, kept for an operator: see `damaged`
 //! before-recovery-<n>/              a generation and its meta record, replaced by `quorate recover`: see `damaged`
+//! set-aside-<n>/                    a whole data directory, left by `quorate set-aside`; no server reads or removes it
 //! ```
 //! A generation is a log, and snapshots of states within this log. When a server receives a snapshot from the leader,
 //! it builds the next generation beside the current one, and one write of `meta` switches to it. So a crash leaves the
@@ -28,6 +29,16 @@ pub const LOCK: &str = "LOCK";
 pub const META: &str = "meta";
 /// The name of the meta record until it is complete.
 pub const META_TMP: &str = "meta.tmp";
+/// The beginning of the name of a directory that `quorate set-aside` has made.
+pub const SET_ASIDE_PREFIX: &str = "set-aside-";
+/// The members in the settings of the last start.
+pub const MEMBER_LIST: &str = "member-list.toml";
+/// The last known addresses and features of the other members.
+pub const PEER_ADDRESSES: &str = "peer-addresses.toml";
+
+/// The files that belong to the generations, and have to move with them. The meta record comes last, because a directory
+/// with a meta record counts as complete.
+pub const RECORDS: [&str; 3] = [MEMBER_LIST, PEER_ADDRESSES, META];
 
 /// The greatest accepted number of a generation or segment. No directory reaches it, and the next number does not
 /// overflow.

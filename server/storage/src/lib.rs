@@ -42,7 +42,7 @@ pub use salt::Salt;
 pub use sim::SimDisk;
 pub use small_file::replace_record;
 pub use snapshot::{
-    Damage, SnapshotCopy, SnapshotDir, SnapshotError, SnapshotFooter, SnapshotFramer, SnapshotHeader, SnapshotInfo,
-    SnapshotParser, SnapshotPart, SnapshotReader, SnapshotWriter, Snapshots,
+    BackupWriter, Damage, SnapshotCopy, SnapshotDir, SnapshotError, SnapshotFooter, SnapshotFramer, SnapshotHeader,
+    SnapshotInfo, SnapshotParser, SnapshotPart, SnapshotReader, SnapshotWriter, Snapshots,
 };
 pub use storage::{InitializeError, OpenError, Options, Recovered, Storage};

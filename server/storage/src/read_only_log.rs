@@ -9,7 +9,7 @@ use crate::error::{Corruption, IoError};
 use crate::layout::{self, DataDir, Name};
 use crate::log::{LogError, LogIdentity, ReadError, Scan, Segment, TornTail, find_position, visit_after};
 use crate::meta::{self, Meta};
-use crate::snapshot::{SnapshotDir, SnapshotError, SnapshotReader};
+use crate::snapshot::{SnapshotDir, SnapshotError, SnapshotHeader, SnapshotReader};
 use crate::storage::{OpenError, log_identity};
 use crate::{Disk, lost_meta};
 
@@ -137,6 +137,14 @@ impl<D: Disk> ReadOnlyLog<D> {
     /// The zxids and paths of the finished snapshots beside the log, newest first. The files are not verified.
     pub fn snapshots(&self) -> Result<Vec<(Zxid, String)>, IoError> {
         snapshots_of(&self.dir, self.meta.generation)
+    }
+
+    /// The header of the newest snapshot beside the log whose header can be read.
+    #[must_use]
+    pub fn newest_snapshot_header(&self) -> Option<SnapshotHeader> {
+        let dir = SnapshotDir::new(self.dir.clone(), self.meta.cluster_id, self.meta.generation, 0);
+        let reader = self.snapshots().ok()?.into_iter().find_map(|(zxid, _)| dir.read(zxid).ok())?;
+        Some(reader.header().clone())
     }
 
     /// The damage that ends the log. Only [`ReadOnlyLog::open_damaged`] returns such a log.

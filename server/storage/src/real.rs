@@ -23,6 +23,9 @@ const PARTS_MAX: usize = 1024;
 const FILE_MODE: Mode = Mode::RUSR.union(Mode::WUSR);
 const DIR_MODE: Mode = Mode::RWXU;
 
+/// For large temporary files, unless `TMPDIR` is set. Files in `/tmp` often take memory.
+const TEMPORARY_DIR: &str = "/var/tmp";
+
 #[derive(Clone, Debug)]
 pub struct RealDisk {
     root: Arc<OwnedFd>,
@@ -131,6 +134,18 @@ impl Disk for RealDisk {
         Ok(RealFile { file: File::from(file), is_durable: self.is_durable })
     }
 
+    fn create_unnamed(&self, bytes: u64) -> io::Result<RealFile> {
+        let create_here = || tempfile::tempfile_in(&*self.path);
+        let temporary_dir = std::env::var_os("TMPDIR").unwrap_or_else(|| TEMPORARY_DIR.into());
+        let file = match self.free_bytes()? {
+            // If possible, the file leaves at least half of the free space to the log.
+            free_bytes if free_bytes / 2 > bytes => create_here()?,
+            free_bytes if free_bytes > bytes => tempfile::tempfile_in(temporary_dir).or_else(|_| create_here())?,
+            _ => tempfile::tempfile_in(temporary_dir)?,
+        };
+        Ok(RealFile { file, is_durable: false })
+    }
+
     fn open(&self, path: &str) -> io::Result<RealFile> {
         Ok(RealFile { file: File::from(self.open_at(path, self.access)?), is_durable: self.is_durable })
     }
@@ -227,6 +242,10 @@ pub struct RealFile {
 }
 
 impl DiskFile for RealFile {
+    fn try_clone(&self) -> io::Result<RealFile> {
+        Ok(RealFile { file: self.file.try_clone()?, is_durable: self.is_durable })
+    }
+
     #[cfg(target_os = "linux")]
     fn write_at(&mut self, parts: &[&[u8]], mut offset: u64) -> io::Result<()> {
         let mut slices: Vec<IoSlice<'_>> = parts.iter().map(|part| IoSlice::new(part)).collect();

@@ -165,6 +165,11 @@ impl Disk for SimDisk {
         created.map(|id| SimFileHandle::new(&mut self.machine(), self, id))
     }
 
+    /// The file is always on another volume, which has no faults.
+    fn create_unnamed(&self, _bytes: u64) -> io::Result<SimFileHandle> {
+        SimDisk::new(0, Faults::default()).create("unnamed")
+    }
+
     fn open(&self, path: &str) -> io::Result<SimFileHandle> {
         let mut machine = self.machine();
         machine.check_alive(self.boot)?;
@@ -296,6 +301,10 @@ impl Drop for SimFileHandle {
 }
 
 impl DiskFile for SimFileHandle {
+    fn try_clone(&self) -> io::Result<SimFileHandle> {
+        Ok(SimFileHandle::new(&mut self.disk.machine(), &self.disk, self.id))
+    }
+
     fn write_at(&mut self, parts: &[&[u8]], offset: u64) -> io::Result<()> {
         self.disk.change(|machine| self.write(machine, parts, offset))
     }

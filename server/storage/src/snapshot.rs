@@ -10,6 +10,7 @@
 //! While the disk is short of space, one newer snapshot is enough.
 
 mod ages;
+mod backup_writer;
 mod copy;
 mod dir;
 mod format;
@@ -26,6 +27,7 @@ use bytes::Bytes;
 use quorate_types::{ClusterId, Epoch, LogPosition, Zxid};
 use thiserror::Error;
 
+pub use self::backup_writer::BackupWriter;
 pub use self::copy::SnapshotCopy;
 pub use self::dir::SnapshotDir;
 pub use self::format::{CHUNK_BYTES_MAX, CONFIG_BYTES_MAX, COUNTS, EPOCHS_MAX, SnapshotFooter};

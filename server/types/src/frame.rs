@@ -136,6 +136,23 @@ impl Frame {
         self.zxid.follows(prev) && self.chain == chain(prev_chain, self.kind, self.zxid, self.payload_slice())
     }
 
+    /// Whether the encoded header still has the values with which this frame was made.
+    #[must_use]
+    pub fn has_intact_header(&self) -> bool {
+        let mut header = &self.bytes[..HEADER_BYTES];
+        header.get_u32_le() as usize == self.bytes.len() - 4
+            && header.get_u8() == self.kind as u8
+            && header.get_u64_le() == self.zxid.0
+            && header.get_u64_le() == self.chain
+    }
+
+    /// For the simulator: flips a bit of the encoded record, as faulty memory does.
+    pub fn flip(&mut self, bit: usize) {
+        let mut bytes = self.bytes.to_vec();
+        bytes[bit / 8 % self.bytes.len()] ^= 1 << (bit % 8);
+        self.bytes = bytes.into();
+    }
+
     #[must_use]
     pub fn kind(&self) -> FrameKind {
         self.kind

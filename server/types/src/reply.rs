@@ -6,8 +6,8 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 
 use crate::{
-    Acl, AclEntry, Ensemble, Epoch, Error, Event, Members, Names, NodeKind, Perms, ServerId, SessionId, SessionPage,
-    Stat, TakeoverStatus, Tenant, Zxid,
+    Acl, AclEntry, Ensemble, Epoch, Error, Event, FailedJoins, FoundingId, Members, Names, NodeKind, OldMember, Perms,
+    RecoveredMember, ServerId, SessionId, SessionPage, Stat, TakeoverStatus, Tenant, Zxid,
 };
 
 pub type Response = Result<Reply, Error>;
@@ -240,6 +240,19 @@ pub struct Status {
     pub repairs: u32,
     /// The members whose data was last seen to belong to another founding of an ensemble with this name.
     pub foreign_members: Vec<ServerId>,
+    /// The foreign members whose data is that from which this server's data was recovered.
+    pub old_members: Vec<OldMember>,
+    /// Because of this member, the server takes no part in elections until an operator has decided.
+    pub defers_to: Option<RecoveredMember>,
+    pub founding_id: Option<FoundingId>,
+    /// The time of the last applied txn, in milliseconds since 1970.
+    pub last_txn_ms: i64,
+    /// Set once so many attempts to join a leader have failed that an operator should know.
+    pub failed_joins: Option<FailedJoins>,
+    /// The newest record whose copy in memory was found damaged when a learner needed it.
+    pub damaged_record: Option<Zxid>,
+    /// A snapshot or the log is damaged, and no new snapshot has replaced it yet.
+    pub has_unrepaired_files: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]

@@ -59,6 +59,9 @@ pub struct Timing {
     /// Several times the duration of a sync on the slowest disks that are of any use, since one step of an election or
     /// of a synchronization can need several syncs.
     pub hang_limit_ms: u64,
+    /// How long a server that starts waits for absent members before it votes. They may be starting at the same time,
+    /// and one of them may have been recovered: see `recovery`.
+    pub start_wait_ms: u64,
     /// How long an election waits for a better vote once a quorum agrees, unless all reachable voters agree.
     pub finalize_ms: u64,
     /// The interval after which a vote is sent again. It doubles each time.
@@ -85,6 +88,7 @@ impl Default for Timing {
             init_limit_ms: 10_000,
             slow_limit_ms: 3_000,
             hang_limit_ms: 30_000,
+            start_wait_ms: 2_000,
             finalize_ms: 30,
             resend_ms: 100,
             resend_ms_max: 1_000,

@@ -228,7 +228,8 @@ impl Election {
     fn reconsider(&mut self, local: &mut Local) -> bool {
         let may_win = |vote: &Vote| local.reaches(vote.leader) && !local.has_failed(vote.leader);
         let own_vote = self.stands(local).then(|| local.own_vote());
-        let best = self.candidates.values().copied().filter(may_win).chain(own_vote).max();
+        let candidates = self.candidates.values().copied().filter(may_win).chain(own_vote);
+        let best = if local.withholds_vote() { None } else { candidates.max() };
         if best == self.vote {
             return false;
         }

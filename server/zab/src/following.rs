@@ -12,8 +12,9 @@ mod discovery;
 mod supervision;
 mod synchronization;
 
+use alloc::boxed::Box;
 use alloc::vec::Vec;
-use quorate_types::{Epoch, LogPosition, Role, ServerId};
+use quorate_types::{Epoch, JoinFailure, LogPosition, Role, ServerId, Zxid};
 
 use crate::input::SnapshotBase;
 use crate::local::{LeaderView, Local};
@@ -34,7 +35,7 @@ pub(crate) struct Follower {
     /// The last epoch for which this server has sent [`Message::AckEpoch`].
     acked_epoch: Option<Epoch>,
     /// The content of the last [`Message::Ack`].
-    last_ack: Option<(quorate_types::Zxid, crate::VotingStatus)>,
+    last_ack: Option<(Zxid, crate::VotingStatus)>,
     /// If this server is amnesiac, it counts in quorums again after this synchronization: see [`Message::SyncPlan`].
     leader_readmits: bool,
     /// The base of the last requested snapshot, until the snapshot is received or its transfer fails. The transfer
@@ -50,6 +51,10 @@ pub(crate) struct Follower {
     redial_at_ms: Option<u64>,
     /// Ids of reads for which the next [`Message::ReadIndex`] will ask.
     pending_reads: Vec<u64>,
+    /// The end of the log when this attempt to follow began.
+    began_at: Zxid,
+    /// Why this server leaves the leader, unless that is a change of the leadership.
+    failure: Option<JoinFailure>,
 }
 
 /// The step that a learner has reached.
@@ -92,6 +97,8 @@ impl Follower {
             has_led: local.links.notification(leader).is_some_and(|last| last.role == Role::Leading),
             redial_at_ms: None,
             pending_reads: Vec::new(),
+            began_at: local.history.last(),
+            failure: None,
         }
     }
 
@@ -111,7 +118,7 @@ impl Follower {
             accepted_epoch: local.promise.epoch,
             config_version: local.committed_version(),
             voting_status: local.voting_status,
-            founding_id: local.founding_id(),
+            provenance: Box::new(local.provenance.clone()),
         };
         local.send(connection, info, out);
     }
@@ -127,8 +134,11 @@ impl Follower {
         None
     }
 
-    pub(crate) fn on_disconnected(&self, connection: ConnectionId) -> Option<Transition> {
-        (self.connection == Some(connection)).then_some(Transition::Look)
+    pub(crate) fn on_disconnected(&mut self, connection: ConnectionId) -> Option<Transition> {
+        if self.connection != Some(connection) {
+            return None;
+        }
+        Some(self.fail(JoinFailure::Disconnected))
     }
 
     pub(crate) fn on_link_down(&self, peer: ServerId) -> Option<Transition> {
@@ -148,7 +158,7 @@ impl Follower {
         self.record_contact(false, local);
         match message {
             Message::LeaderInfo { epoch } => return self.on_leader_info(epoch, local, out),
-            Message::Refused(refusal) => return Some(self.on_refused(refusal, local)),
+            Message::Refused(refusal) => return Some(self.on_refused(refusal)),
             _ => {}
         }
         if self.stage == Stage::AwaitingEpoch {
@@ -156,7 +166,7 @@ impl Follower {
             return None;
         }
         if message.epoch() != self.epoch {
-            return Some(Transition::Look);
+            return Some(self.fail(JoinFailure::Unexpected));
         }
         if matches!(message, Message::Append { .. } | Message::ToLearner { .. }) {
             self.pong_if_overdue(local, out);
@@ -191,17 +201,14 @@ impl Follower {
             | Message::Ack { .. }
             | Message::Pong { .. }
             | Message::ReadIndex { .. }
-            | Message::ToLeader { .. } => Some(Transition::Look),
+            | Message::ToLeader { .. } => Some(self.fail(JoinFailure::Unexpected)),
         }
     }
 
-    fn on_refused(&self, refusal: Refusal, local: &mut Local) -> Transition {
+    fn on_refused(&mut self, refusal: Refusal) -> Transition {
         match refusal {
             Refusal::NotLeading { .. } => Transition::Look,
-            Refusal::Removed { .. } => {
-                local.avoid(self.leader);
-                Transition::Look
-            }
+            Refusal::Removed { .. } => self.fail(JoinFailure::Removed),
             Refusal::Diverged { common } => Transition::Halt(Halt::Diverged { common }),
         }
     }
@@ -240,7 +247,25 @@ impl Follower {
             return None;
         }
         self.requested_snapshot = None;
-        matches!(self.stage, Stage::Receiving { .. }).then_some(Transition::Look)
+        if !matches!(self.stage, Stage::Receiving { .. }) {
+            return None;
+        }
+        Some(self.fail(JoinFailure::Snapshot))
+    }
+
+    fn fail(&mut self, cause: JoinFailure) -> Transition {
+        self.failure = Some(cause);
+        Transition::Look
+    }
+
+    /// Notes how this attempt to follow has ended. On a poor link, a server may need many attempts that each add records.
+    pub(crate) fn record_attempt(&self, local: &mut Local) {
+        if local.history.last() > self.began_at {
+            local.join_attempts.on_progress();
+        }
+        if let Some(cause) = self.failure {
+            local.join_attempts.on_failure(self.leader, cause, &local.config.timing, local.now_ms);
+        }
     }
 
     /// Sends the reads that have accumulated since the last call.

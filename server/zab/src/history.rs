@@ -244,6 +244,11 @@ impl History {
         self.configs.front().filter(|(zxid, _)| *zxid <= self.delivered.zxid).map(|(_, configs)| configs)
     }
 
+    /// The configurations that are active at `zxid`; `None` if a delivered record has changed them since.
+    pub(crate) fn configs_at(&self, zxid: Zxid) -> Option<&Configs> {
+        self.configs.iter().rfind(|(since, _)| *since <= zxid).map(|(_, configs)| configs)
+    }
+
     /// The configurations that are active at the last delivered record or later, oldest first.
     pub(crate) fn recent_configs(&self) -> impl Iterator<Item = &Configs> {
         self.configs.iter().map(|(_, configs)| configs)
@@ -285,6 +290,13 @@ impl History {
     #[must_use]
     pub fn get(&self, zxid: Zxid) -> Option<&Frame> {
         self.frames.get(self.frames.binary_search_by_key(&zxid, Frame::zxid).ok()?)
+    }
+
+    /// See [`crate::Zab::flip_cached_record`].
+    pub(crate) fn flip(&mut self, age: usize, bit: usize) -> Option<Zxid> {
+        let frame = &mut self.frames[self.delivered_count.checked_sub(age + 1)?];
+        frame.flip(bit);
+        Some(frame.zxid())
     }
 
     /// The first records in `(after, through]`, in order: at most `records_max`, and at most `bytes_max` unless the

@@ -155,7 +155,7 @@ impl Leader {
             self.drop_learner(connection, local, out);
             return None;
         }
-        if info.accepted_epoch >= EPOCH_MAX || local.is_foreign(info.founding_id) {
+        if info.accepted_epoch >= EPOCH_MAX || local.is_foreign(&info.provenance) {
             local.close(connection, out);
             return None;
         }

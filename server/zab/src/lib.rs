@@ -25,6 +25,9 @@
 //! | `election/` | phase 0: which server should try to lead |
 //! | `expansion` | the growth from one server to several |
 //! | `founding` | how a server tells its own ensemble from another one with the same name |
+//! | `recovery` | what a recovered server and the members of its old history do when they meet |
+//! | `lineage`, `provenance` | what a server stores and announces for these two purposes |
+//! | `join_attempts` | the back-off of a learner that cannot join its leader |
 //! | `leading/` | the leader's side of phases 1 to 3, and what only a leader does |
 //! | `following/` | the learner's side of phases 1 to 3 |
 //! | `local` | the state that does not depend on the role |
@@ -68,7 +71,9 @@ mod following;
 mod founding;
 pub mod history;
 pub mod input;
+mod join_attempts;
 mod leading;
+mod lineage;
 mod links;
 mod local;
 pub mod message;
@@ -76,7 +81,9 @@ pub mod output;
 mod pace;
 mod patience;
 mod peer_configs;
+mod provenance;
 pub mod quorum;
+mod recovery;
 mod requests;
 mod status;
 mod support;
@@ -88,8 +95,10 @@ pub use history::{History, SNAPSHOT_EPOCHS_MAX};
 pub use input::{Input, LogRead, Origin, SnapshotBase};
 pub use leading::reconfig::NotReconfigured;
 pub use leading::transfer::NotTransferred;
+pub use lineage::{Ancestor, Lineage};
 pub use message::{ConnectionId, Digest, Message, Notification, Plan, Refusal, Vote, VotingStatus};
 pub use output::{Halt, Output, PeerOutput, Promise};
+pub use provenance::Provenance;
 pub use quorate_types::{Member, MemberRole, Members};
 pub use quorum::Configs;
 pub use requests::NotProposed;

@@ -2,18 +2,19 @@
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-use quorate_types::{Epoch, Features, FoundingId, Role, ServerId, Zxid};
+use quorate_types::{Epoch, Features, Role, ServerId, Zxid};
 
 use crate::input::Origin;
 use crate::message::{ConnectionId, Notification, VotingStatus};
+use crate::provenance::Provenance;
 
 /// The content of [`crate::Message::FollowerInfo`], the first message of a connection.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct FollowerInfo {
     pub(crate) accepted_epoch: Epoch,
     pub(crate) config_version: Zxid,
     pub(crate) voting_status: VotingStatus,
-    pub(crate) founding_id: Option<FoundingId>,
+    pub(crate) provenance: Provenance,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -25,13 +26,18 @@ pub(crate) struct Links {
 #[derive(Clone, Debug, Default)]
 struct Peer {
     is_up: bool,
+    /// The transport has reported the link as up or down. Until then, its first attempt is under way.
+    is_reported: bool,
     notification: Option<Notification>,
     /// From the last notification, even if that is out of date otherwise.
     unreachable: Vec<ServerId>,
     /// Announced when the last connection was opened.
     features: Option<Features>,
     /// From the last notification or connection.
-    founding_id: Option<FoundingId>,
+    provenance: Option<Provenance>,
+    /// The last notification has named a leader's epoch, and the link has not failed since. Unlike `notification`, this
+    /// is also known of a foreign server.
+    has_leader: bool,
     /// When the server was sent the oldest notification that it has not answered.
     asked_ms: Option<u64>,
     /// The last contact, if a connection was ended because of the server's silence, and it has not been heard since.
@@ -49,7 +55,12 @@ struct Connection {
 impl Links {
     pub(crate) fn set_link(&mut self, peer: ServerId, is_up: bool) {
         let peer = self.peers.entry(peer).or_default();
-        (peer.is_up, peer.asked_ms) = (is_up, None);
+        peer.is_up = is_up;
+        peer.is_reported = true;
+        peer.asked_ms = None;
+        if !is_up {
+            peer.has_leader = false;
+        }
     }
 
     pub(crate) fn set_asked(&mut self, peer: ServerId, now_ms: u64) {
@@ -78,6 +89,10 @@ impl Links {
         self.peers.get(&peer).is_some_and(|peer| peer.is_up)
     }
 
+    pub(crate) fn is_known_down(&self, peer: ServerId) -> bool {
+        self.peers.get(&peer).is_some_and(|peer| peer.is_reported && !peer.is_up)
+    }
+
     /// Stores a notification. Returns since when this server has waited for a sign of the sender, if it has.
     pub(crate) fn set_notification(&mut self, from: ServerId, notification: Notification) -> Option<u64> {
         let peer = self.peers.entry(from).or_default();
@@ -104,12 +119,21 @@ impl Links {
         self.peers.get(&peer)?.features
     }
 
-    pub(crate) fn set_founding_id(&mut self, peer: ServerId, id: Option<FoundingId>) {
-        self.peers.entry(peer).or_default().founding_id = id;
+    pub(crate) fn set_provenance(&mut self, peer: ServerId, provenance: &Provenance) {
+        self.peers.entry(peer).or_default().provenance = Some(provenance.clone());
     }
 
-    pub(crate) fn founding_id(&self, peer: ServerId) -> Option<FoundingId> {
-        self.peers.get(&peer)?.founding_id
+    /// `None` if the server has announced nothing since this process started.
+    pub(crate) fn provenance(&self, peer: ServerId) -> Option<&Provenance> {
+        self.peers.get(&peer)?.provenance.as_ref()
+    }
+
+    pub(crate) fn set_has_leader(&mut self, peer: ServerId, has_leader: bool) {
+        self.peers.entry(peer).or_default().has_leader = has_leader;
+    }
+
+    pub(crate) fn has_leader(&self, peer: ServerId) -> bool {
+        self.peers.get(&peer).is_some_and(|peer| peer.has_leader)
     }
 
     /// Discards all notifications, which are out of date.
@@ -159,6 +183,6 @@ impl Links {
 
     /// When the learner that has waited longest was parked.
     pub(crate) fn learner_parked_since_ms(&self) -> Option<u64> {
-        self.connections.values().filter_map(|open| open.parked.map(|(_, since_ms)| since_ms)).min()
+        self.connections.values().filter_map(|open| open.parked.as_ref().map(|(_, since_ms)| *since_ms)).min()
     }
 }

@@ -5,7 +5,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use quorate_types::{
-    Epoch, Features, FoundingId, Frame, FrameKind, LogPosition, Member, Members, Role, ServerId, Zxid,
+    Epoch, Features, FoundingId, Frame, FrameKind, LogPosition, Member, Members, Role, ServerId, TimelineId, Zxid,
 };
 
 use crate::ahead_of_disk::AheadOfDisk;
@@ -13,12 +13,15 @@ use crate::config::Config;
 use crate::disk_queue::{DiskOp, DiskQueue};
 use crate::history::History;
 use crate::input::SnapshotBase;
+use crate::join_attempts::JoinAttempts;
+use crate::lineage::remember;
 use crate::links::Links;
 use crate::message::{ConnectionId, Digest, Message, Notification, Vote, VotingStatus};
 use crate::output::{Output, PeerOutput, Promise};
 use crate::pace::Pace;
 use crate::patience::Patience;
 use crate::peer_configs::PeerConfigs;
+use crate::provenance::Provenance;
 use crate::quorum::Configs;
 use crate::support::Support;
 
@@ -29,6 +32,9 @@ use crate::support::Support;
 pub(crate) struct Local {
     pub(crate) config: Config,
     pub(crate) now_ms: u64,
+    pub(crate) started_ms: u64,
+    /// The end of the wait after the process was last frozen: see `recovery`.
+    pub(crate) thaws_at_ms: u64,
     /// The last promise, durable or not.
     pub(crate) promise: Promise,
     pub(crate) voting_status: VotingStatus,
@@ -62,12 +68,21 @@ pub(crate) struct Local {
     /// The last leader that failed before it had an epoch, the number of its failures in a row, and the time of the
     /// last failure.
     pub(crate) failures: Option<(ServerId, u32, u64)>,
-    /// The last leader that refused this server as removed, and the time until which this server avoids that leader.
-    /// Only leaders of the first release refuse removed servers.
-    pub(crate) avoided_leader: Option<(ServerId, u64)>,
+    pub(crate) join_attempts: JoinAttempts,
+    /// What this server announces about its history.
+    pub(crate) provenance: Provenance,
+    /// As in [`Provenance::timelines`], but also while this server is amnesiac.
+    pub(crate) timelines: Vec<TimelineId>,
+    /// The recoveries of which this process has heard while it served, or that another member has overruled. Its next
+    /// marker records them.
+    pub(crate) overruled: Vec<FoundingId>,
+    /// The newest record whose copy in memory was found damaged.
+    pub(crate) damaged_record: Option<Zxid>,
     /// The replica knows an established leader: this server, or the server that it follows. Set when
     /// [`Output::Established`] or [`Output::Following`] is emitted.
     pub(crate) has_leader: bool,
+    /// When this server last lost a leader under which it was serving.
+    pub(crate) lost_leader_ms: Option<u64>,
     /// How long the last leader, or its quorum, had been silent when this server lost it.
     pub(crate) last_silence_ms: u64,
     /// When this server last stepped down because a quorum did not answer.
@@ -145,14 +160,14 @@ impl Local {
         self.now_ms < since_ms + limit_ms + jitter_ms
     }
 
-    /// Avoids `leader`, which has refused this server as removed, for `init_limit_ms`.
-    pub(crate) fn avoid(&mut self, leader: ServerId) {
-        self.avoided_leader = Some((leader, self.now_ms + self.config.timing.init_limit_ms));
+    /// Whether this server pauses before its next attempt to join `leader`.
+    pub(crate) fn avoids(&self, leader: ServerId) -> bool {
+        self.join_attempts.is_paused(leader, self.now_ms)
     }
 
-    /// Whether this server avoids `leader` now.
-    pub(crate) fn avoids(&self, leader: ServerId) -> bool {
-        self.avoided_leader.is_some_and(|(avoided, until_ms)| avoided == leader && self.now_ms < until_ms)
+    /// Whether this server must not help a leader to a quorum now, not even itself: see `recovery`.
+    pub(crate) fn withholds_vote(&self) -> bool {
+        self.awaits_announcements() || self.defers_to().is_some() || self.awaits_overruling()
     }
 
     /// Whether the log has a configuration, and `server` is not in [`Local::known_servers`]. Always `false` on an
@@ -412,8 +427,19 @@ impl Local {
         let LeaderView { role, vote, epoch } = *view;
         let is_blank = role == Role::Looking && self.is_blank();
         let (round, may_vote, unreachable) = (self.round, Some(self.may_vote()), self.unreachable());
-        let (is_answer, founding_id) = (false, self.founding_id());
-        Notification { role, round, vote, epoch, members, is_blank, is_answer, may_vote, unreachable, founding_id }
+        let provenance = Box::new(self.provenance.clone());
+        Notification {
+            role,
+            round,
+            vote,
+            epoch,
+            members,
+            is_blank,
+            is_answer: false,
+            may_vote,
+            unreachable,
+            provenance,
+        }
     }
 
     /// The known servers to which this server's links are down.
@@ -437,7 +463,12 @@ impl Local {
 
     /// The payload of this leader's marker: the leader's id in the first byte, then the active configurations.
     pub(crate) fn marker_payload(&self, founding_id: Option<FoundingId>) -> Bytes {
-        [&[self.me().0][..], &self.configs.clone().or_founding_id(founding_id).encode()].concat().into()
+        let mut lineage = self.configs.lineage().clone();
+        lineage.founding_id = lineage.founding_id.or(founding_id);
+        for recovery in &self.overruled {
+            remember(&mut lineage.overruled, *recovery);
+        }
+        [&[self.me().0][..], &self.configs.clone().with_lineage(lineage).encode()].concat().into()
     }
 }
 

@@ -10,9 +10,12 @@
 //!
 //! A message that arrives after its connection has ended changes nothing.
 
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 use bytes::Bytes;
-use quorate_types::{Epoch, FoundingId, Frame, LogPosition, Members, Role, ServerId, Zxid};
+use quorate_types::{Epoch, Frame, LogPosition, Members, Role, ServerId, Zxid};
+
+use crate::provenance::Provenance;
 
 /// Identifies the connection of a learner to its leader. The runtime chooses the number, and does not reuse it within a
 /// process.
@@ -83,7 +86,7 @@ pub enum Message {
         /// Whether the learner counts, provided that the leader's log names it as a voter.
         voting_status: VotingStatus,
         /// As in [`Notification`].
-        founding_id: Option<FoundingId>,
+        provenance: Box<Provenance>,
     },
     /// ACKEPOCH; ACK-E in the paper. The promise is durable, and so is everything up to `last`.
     AckEpoch {
@@ -218,8 +221,8 @@ pub struct Notification {
     pub may_vote: Option<bool>,
     /// The servers to which the sender's links are down. Only for operators.
     pub unreachable: Vec<ServerId>,
-    /// The id in the committed part of the sender's history, if that has one.
-    pub founding_id: Option<FoundingId>,
+    /// Where the sender's history comes from.
+    pub provenance: Box<Provenance>,
 }
 
 /// A vote for a server as the leader. The greatest vote wins: votes are compared by the end of the log, then by

@@ -119,4 +119,8 @@ pub enum Halt {
     OtherHistory { server: ServerId },
     /// A quorum of the members has a history from another founding than this server's.
     OtherFounding,
+    /// An operator has recovered this server, but the majority of its old history goes on.
+    Overruled { recovered_at: Zxid },
+    /// A quorum has a history that an operator has recovered from this server's history, which ends at `last`.
+    Superseded { recovered_at: Zxid, last: Zxid },
 }

@@ -7,6 +7,8 @@ use bytes::Bytes;
 use quorate_types::codec::{DecodeError, Reader};
 use quorate_types::{FoundingId, Frame, FrameKind, Member, Members, ServerId, Zxid};
 
+use crate::lineage::Lineage;
+
 /// The active configurations: one, or two during the joint phase of a reconfiguration. If there is none, no set of
 /// servers is a quorum.
 ///
@@ -15,7 +17,7 @@ use quorate_types::{FoundingId, Frame, FrameKind, Member, Members, ServerId, Zxi
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Configs {
     active: Vec<Members>,
-    founding_id: Option<FoundingId>,
+    lineage: Lineage,
 }
 
 impl Configs {
@@ -35,19 +37,23 @@ impl Configs {
     #[must_use]
     pub fn of(members: Members) -> Configs {
         assert!(members.voters().next().is_some(), "a configuration without voters");
-        Configs { active: vec![members], founding_id: None }
+        Configs { active: vec![members], lineage: Lineage::default() }
     }
 
     /// The ensemble to which these configurations belong: see `founding`.
     #[must_use]
     pub fn founding_id(&self) -> Option<FoundingId> {
-        self.founding_id
+        self.lineage.founding_id
     }
 
-    /// Sets the id, unless there is one.
     #[must_use]
-    pub fn or_founding_id(self, id: Option<FoundingId>) -> Configs {
-        Configs { founding_id: self.founding_id.or(id), ..self }
+    pub fn lineage(&self) -> &Lineage {
+        &self.lineage
+    }
+
+    #[must_use]
+    pub fn with_lineage(self, lineage: Lineage) -> Configs {
+        Configs { lineage, ..self }
     }
 
     /// The configurations that are active after the record `frame`; `None` if the record does not change them.
@@ -62,11 +68,14 @@ impl Configs {
             FrameKind::Marker => Configs::decode(&mut Reader::new(frame.payload().slice(1..))),
             FrameKind::Reconfig => Members::decode(&mut Reader::new(frame.payload()))
                 .map(|new| self.active.last().cloned().into_iter().chain([new]).collect())
-                .map(|active| Configs { active, founding_id: None }),
+                .map(|active| Configs { active, lineage: Lineage::default() }),
             FrameKind::ConfigFinal => Members::decode(&mut Reader::new(frame.payload())).map(Configs::of),
         };
         match read {
-            Ok(configs) => Some(configs.or_founding_id(self.founding_id)),
+            Ok(mut configs) => {
+                configs.lineage.inherit(&self.lineage);
+                Some(configs)
+            }
             Err(error) => panic!("the configuration at {:?} cannot be read: {error}", frame.zxid()),
         }
     }
@@ -137,12 +146,12 @@ impl Configs {
         self.active.get(1)
     }
 
-    /// The binary format: `count u8 | members ... | founding id u64, if any`. Earlier releases stop before the id.
+    /// The binary format: `count u8 | members ... | lineage`.
     #[must_use]
     pub fn encode(&self) -> Bytes {
         let mut bytes = vec![self.active.len() as u8];
         self.active.iter().for_each(|members| members.encode(&mut bytes));
-        bytes.extend(self.founding_id.iter().flat_map(|id| id.0.to_le_bytes()));
+        self.lineage.encode(&mut bytes);
         Bytes::from(bytes)
     }
 
@@ -155,8 +164,7 @@ impl Configs {
         if configs.iter().any(|members| members.voters().next().is_none()) {
             return Err(DecodeError::Invalid("configuration without voters"));
         }
-        let founding_id = (reader.remaining() > 0).then(|| reader.u64().map(FoundingId)).transpose()?;
-        Ok(Configs { active: configs, founding_id })
+        Ok(Configs { active: configs, lineage: Lineage::decode(reader)? })
     }
 }
 
@@ -168,7 +176,7 @@ mod tests {
     fn joint(old: &[u8], new: &[u8]) -> Configs {
         let members = |ids: &[u8]| Members::founding(ids.iter().map(|id| ServerId(*id)));
         let active = [old, new].into_iter().filter(|ids| !ids.is_empty()).map(members).collect();
-        Configs { active, founding_id: Some(FoundingId(7)) }
+        Configs { active, lineage: Lineage { founding_id: Some(FoundingId(7)), ..Lineage::default() } }
     }
 
     #[test]

@@ -4,10 +4,11 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use bytes::Bytes;
-use quorate_types::{Epoch, FrameKind, Member, ServerId, Zxid};
+use quorate_types::{Epoch, FrameKind, Member, ServerId, TimelineId, Zxid};
 
 use crate::leading::reconfig::NotReconfigured;
 use crate::leading::transfer::NotTransferred;
+use crate::lineage::remember;
 use crate::message::{ConnectionId, Digest};
 use crate::output::Output;
 use crate::zab::{State, Zab};
@@ -161,5 +162,16 @@ impl Zab {
     /// Sets the digest of this server's state. A leader sends the digest to its learners.
     pub fn set_digest(&mut self, digest: Digest) {
         self.local.digest = digest;
+    }
+
+    /// Notes a timeline that this server's state has or had: see `founding`.
+    pub fn note_timeline(&mut self, timeline: TimelineId) {
+        remember(&mut self.local.timelines, timeline);
+    }
+
+    /// For the simulator: flips a bit of a delivered record that is kept for learners, and returns its zxid. The newest
+    /// one has the `age` 0.
+    pub fn flip_cached_record(&mut self, age: usize, bit: usize) -> Option<Zxid> {
+        self.local.history.flip(age, bit)
     }
 }

@@ -3,8 +3,11 @@
 
 use alloc::vec::Vec;
 use bytes::Bytes;
-use quorate_types::{Ensemble, MemberRole, MemberState, MemberStatus, Role, ServerId, Zxid};
+use quorate_types::{
+    Ensemble, FailedJoins, MemberRole, MemberState, MemberStatus, OldMember, RecoveredMember, Role, ServerId, Zxid,
+};
 
+use crate::lineage::Lineage;
 use crate::local::Local;
 use crate::message::{Notification, VotingStatus};
 use crate::zab::{State, Zab};
@@ -51,6 +54,35 @@ impl Zab {
     #[must_use]
     pub fn foreign_members(&self) -> Vec<ServerId> {
         self.local.foreign_members()
+    }
+
+    /// The foreign members with the history from which this server was recovered.
+    #[must_use]
+    pub fn old_members(&self) -> Vec<OldMember> {
+        self.local.old_members().collect()
+    }
+
+    /// The recovered member because of which this server takes no part in elections.
+    #[must_use]
+    pub fn defers_to(&self) -> Option<RecoveredMember> {
+        self.local.defers_to()
+    }
+
+    /// The lineage that this server announces.
+    #[must_use]
+    pub fn lineage(&self) -> &Lineage {
+        &self.local.provenance.lineage
+    }
+
+    #[must_use]
+    pub fn failed_joins(&self) -> Option<FailedJoins> {
+        self.local.join_attempts.reported()
+    }
+
+    /// The newest record that this server, as a leader, had to read from its log because the copy in memory was damaged.
+    #[must_use]
+    pub fn damaged_record(&self) -> Option<Zxid> {
+        self.local.damaged_record
     }
 
     /// Returns the servers among `servers` that would delay commits if they were voters now, because they do not keep
@@ -115,7 +147,7 @@ impl Local {
         let reported_role = notification.map(|notification| notification.role);
         let member = known.get(&server);
         let votes = member.is_some_and(|member| member.role == MemberRole::Participant);
-        let is_foreign = self.is_foreign(self.links.founding_id(server));
+        let is_foreign = self.is_foreign_server(server);
         // A voter of an older release votes while it looks for a leader, unless it is amnesiac.
         let has_no_vote =
             |last: &Notification| last.role == Role::Looking && !last.may_vote.unwrap_or(last.vote.is_some());

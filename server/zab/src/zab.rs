@@ -12,6 +12,7 @@ use crate::election::Election;
 use crate::following::Follower;
 use crate::history::History;
 use crate::input::{Input, Origin};
+use crate::join_attempts::JoinAttempts;
 use crate::leading::Leader;
 use crate::links::{FollowerInfo, Links};
 use crate::local::{LeaderView, Local};
@@ -20,6 +21,7 @@ use crate::output::{Halt, Output, Promise};
 use crate::pace::Pace;
 use crate::patience::Patience;
 use crate::peer_configs::PeerConfigs;
+use crate::provenance::Provenance;
 use crate::support::Support;
 
 /// The data that a server finds on its disk when it starts.
@@ -97,6 +99,8 @@ impl Zab {
         history.set_cache_limit(config.limits.cache_bytes);
         let mut local = Local {
             now_ms: 0,
+            started_ms: 0,
+            thaws_at_ms: 0,
             promise,
             voting_status,
             may_bootstrap,
@@ -114,12 +118,17 @@ impl Zab {
             round: 0,
             next_vote_burst_ms: 0,
             has_leader: false,
+            lost_leader_ms: None,
             last_silence_ms: 0,
             failed_as_leader_ms: None,
             abstains_until_ms: 0,
             has_met_quorum: false,
             failures: None,
-            avoided_leader: None,
+            join_attempts: JoinAttempts::default(),
+            provenance: Provenance { knows_recoveries: true, ..Provenance::default() },
+            timelines: Vec::new(),
+            overruled: Vec::new(),
+            damaged_record: None,
             links: Links::default(),
             support: Support::default(),
             patience: Patience::new(config.timing),
@@ -134,7 +143,9 @@ impl Zab {
     /// Delivers what is known to be committed, then looks for a leader.
     pub fn start(&mut self, now_ms: u64, out: &mut Vec<Output>) {
         self.local.now_ms = now_ms;
+        self.local.started_ms = now_ms;
         self.local.deliver(out);
+        self.local.update_provenance();
         self.apply_transition(Some(Transition::Look), out);
     }
 
@@ -144,12 +155,13 @@ impl Zab {
         if matches!(self.state, State::Halted) {
             return;
         }
-        self.local.now_ms = self.local.now_ms.max(now_ms);
+        self.local.advance_clock(now_ms);
         let transition = self.handle(input, out);
         self.apply_transition(transition, out);
         if !matches!(self.state, State::Halted) {
             self.local.deliver(out);
             self.local.assert_invariant();
+            self.announce_new_provenance(out);
         }
     }
 
@@ -204,10 +216,14 @@ impl Zab {
                 self.on_link_change(peer, false, out)
             }
             Input::Notified { from, notification } => {
-                self.local.links.set_founding_id(from, notification.founding_id);
-                match self.local.is_foreign(notification.founding_id) {
+                self.local.links.set_provenance(from, &notification.provenance);
+                self.local.links.set_has_leader(from, notification.epoch.is_some());
+                match self.local.is_foreign(&notification.provenance) {
                     true => self.on_foreign_notification(from, notification, out),
-                    false => self.on_notification(from, notification, out),
+                    false => {
+                        self.local.adopt_overruled(&notification.provenance);
+                        self.on_notification(from, notification, out)
+                    }
                 }
             }
             Input::Connected { connection, peer, origin, features } => {
@@ -238,6 +254,7 @@ impl Zab {
 
     fn tick(&mut self, out: &mut Vec<Output>) -> Option<Transition> {
         self.local.patience.tick(self.local.now_ms);
+        self.local.overrule_recoveries_if_serving();
         if let Some(until_ms) = self.local.now_ms.checked_sub(self.local.config.timing.learner_wait_ms) {
             for (connection, ..) in self.local.links.take_parked(until_ms) {
                 self.refuse(connection, out);
@@ -269,6 +286,9 @@ impl Zab {
 
     fn on_link_change(&mut self, peer: ServerId, is_up: bool, out: &mut Vec<Output>) -> Option<Transition> {
         self.local.links.set_link(peer, is_up);
+        if !is_up {
+            self.local.join_attempts.on_link_down(peer);
+        }
         let transition = match &mut self.state {
             State::Looking(election) => return election.on_link_change(peer, &mut self.local, out),
             State::Following(follower) if !is_up => follower.on_link_down(peer),
@@ -294,6 +314,13 @@ impl Zab {
         notification: Notification,
         out: &mut Vec<Output>,
     ) -> Option<Transition> {
+        if let Some(recovered_at) = self.local.provenance.lineage.recovered_at()
+            && notification.provenance.lineage.founding_id.is_none()
+            && self.local.yields_to(from, &notification)
+        {
+            // Each copy of a recovered history has its id, so this leader would replace the recovered data.
+            return Some(Transition::Halt(Halt::Overruled { recovered_at }));
+        }
         self.local.record_peer_config(from, &notification.members, out);
         let both_lead = notification.role == Role::Leading && matches!(self.state, State::Leading(_));
         let needs_answer = !notification.is_answer && (notification.role == Role::Looking || both_lead);
@@ -324,15 +351,28 @@ impl Zab {
         notification: Notification,
         out: &mut Vec<Output>,
     ) -> Option<Transition> {
-        // A server that is alone in its log needs no vote, so the others cannot keep it from leading.
         let is_looking = matches!(self.state, State::Looking(_));
-        if is_looking && self.local.has_other_history(&notification) || self.local.yields_to(from, &notification) {
-            return Some(Transition::Halt(Halt::OtherHistory { server: from }));
+        if let Some(halt) = self.local.halt_among_foreign(from, &notification, is_looking) {
+            return Some(Transition::Halt(halt));
         }
-        if self.local.is_stray_among(notification.founding_id) {
-            return Some(Transition::Halt(Halt::OtherFounding));
+        self.local.overrule_recoveries_if_serving();
+        let transition = self.on_notification(from, self.local.without_standing(notification), out);
+        let must_step_back = match self.state {
+            State::Leading(_) => self.local.defers_to().is_some() || self.local.awaits_overruling(),
+            // A server that defers may go on joining a leader that has a quorum without it.
+            State::Following(_) => self.local.has_leader && self.local.defers_to().is_some(),
+            State::Looking(_) | State::Halted => false,
+        };
+        transition.or(must_step_back.then_some(Transition::Look))
+    }
+
+    /// Foreign servers get no records, so they hear of a new provenance only by a notification.
+    fn announce_new_provenance(&mut self, out: &mut Vec<Output>) {
+        if self.local.update_provenance() {
+            for server in self.local.foreign_members() {
+                self.answer(server, out);
+            }
         }
-        self.on_notification(from, self.local.without_standing(notification), out)
     }
 
     fn on_connected(&mut self, connection: ConnectionId, peer: ServerId, origin: Origin, out: &mut Vec<Output>) {
@@ -364,12 +404,9 @@ impl Zab {
     fn on_message(&mut self, connection: ConnectionId, message: Message, out: &mut Vec<Output>) -> Option<Transition> {
         let (peer, origin) = self.local.links.peer_and_origin(connection)?;
         match (message, origin) {
-            (
-                Message::FollowerInfo { accepted_epoch, config_version, voting_status, founding_id },
-                Origin::Accepted,
-            ) => {
-                self.local.links.set_founding_id(peer, founding_id);
-                let info = FollowerInfo { accepted_epoch, config_version, voting_status, founding_id };
+            (Message::FollowerInfo { accepted_epoch, config_version, voting_status, provenance }, Origin::Accepted) => {
+                self.local.links.set_provenance(peer, &provenance);
+                let info = FollowerInfo { accepted_epoch, config_version, voting_status, provenance: *provenance };
                 match &mut self.state {
                     State::Leading(leader) => leader.add_learner(connection, peer, &info, &mut self.local, out),
                     State::Looking(_) | State::Following(_) | State::Halted => {
@@ -454,6 +491,7 @@ impl Zab {
                 if follower.leader_has_no_epoch() {
                     self.local.record_failure(follower.leader());
                 }
+                follower.record_attempt(&mut self.local);
                 follower.close_connection(&mut self.local, out);
             }
             State::Leading(leader) => leader.close_connections(&mut self.local, out),
@@ -467,6 +505,9 @@ impl Zab {
         }
         // Discards a commit beyond the end of this log: the next leader reports it again.
         self.local.commit = self.local.commit.min(self.local.history.last());
+        if self.local.is_serving() {
+            self.local.lost_leader_ms = Some(self.local.now_ms);
+        }
         if core::mem::take(&mut self.local.has_leader) {
             out.push(Output::Looking);
         }

@@ -1,14 +1,18 @@
 //! One bad server costs only that server: scripted runs with stray disks and flipped bits. Clients work all the time,
 //! and each run ends with all checks of `quiescence`.
 
+use std::collections::BTreeSet;
 use std::panic::catch_unwind;
 
 use quorate_replica::limits::CHECK_PAUSE_MS;
+use quorate_replica::{DiskInput, SpaceLevel};
 use quorate_simulation::report;
-use quorate_storage::Completeness;
+use quorate_storage::{Completeness, Disk};
 use quorate_tree::Flip;
-use quorate_types::{Acl, LocalOp, Op, Path, Precondition, WriteOp, Zxid};
+use quorate_types::{Acl, LocalOp, Op, Path, Precondition, Reply, WriteOp, Zxid};
 
+use super::backup::Backup;
+use super::network::split_connection_id;
 use super::quiescence::LIMIT_MS;
 use super::races::call;
 use super::server::Id;
@@ -34,6 +38,12 @@ const SCENARIOS: &[fn(u64) -> World] = &[
     futile_repair,
     flip_with_damaged_files,
     unconfirmed_mismatch,
+    stray_without_id,
+    member_without_id,
+    backup_during_dispute,
+    flip_in_cached_record,
+    joins_that_fail,
+    damage_on_full_disk,
 ];
 
 /// Seeds for each scenario, which cover all variants. `QUORATE_TEST_SCALE` multiplies them.
@@ -48,11 +58,14 @@ const REPAIR_MS: u64 = 500;
 /// Time within which the next check has found a flip, and the server has repaired itself.
 const FOUND_MS: u64 = CHECK_PAUSE_MS + REPAIR_MS;
 
-const ELECTION_MS: u64 = 3_000;
+pub(super) const ELECTION_MS: u64 = 3_000;
+
+/// The orders in which three servers can start.
+pub(super) const ORDERS: [[usize; 3]; 6] = [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]];
 
 impl World {
     /// A serving ensemble in which all servers have [`KEY`]. It writes snapshots only on request.
-    fn with_key(seed: u64, voters: usize, change: impl FnOnce(&mut Swarm)) -> World {
+    pub(super) fn with_key(seed: u64, voters: usize, change: impl FnOnce(&mut Swarm)) -> World {
         let mut world = World::serving(seed, voters, |swarm| {
             (swarm.hash_salt, swarm.snapshot_records, swarm.clients.timeout_ms) = (!seed << 8, 100_000, 3_000);
             // With the shortest history, servers also lack memory, and put their readings off.
@@ -76,7 +89,7 @@ impl World {
     }
 
     /// The leader for 0, and another server for each further number.
-    fn after_leader(&self, places: u64) -> Id {
+    pub(super) fn after_leader(&self, places: u64) -> Id {
         Id((self.leader().expect("the ensemble has a leader").0 + places as usize) % self.servers.len())
     }
 
@@ -87,20 +100,31 @@ impl World {
         call(self, self.after_leader(0), set);
     }
 
-    fn take_snapshot(&mut self, id: Id) -> bool {
+    pub(super) fn take_snapshot(&mut self, id: Id) -> bool {
         matches!(call(self, id, Op::Local(LocalOp::Snapshot)), Some(Ok(_)))
     }
 
-    /// Starts a server after the leader has dropped the log that it needs. It inherits a flip of the leader.
-    fn start_from_copy(&mut self, id: Id) {
+    fn purge_log_of_leader(&mut self) {
         for _ in 0..5 {
             self.set("/filler", self.swarm.segment_bytes as usize / 2);
             assert!(self.take_snapshot(self.after_leader(0)));
         }
+    }
+
+    /// Starts a server after the leader has dropped the log that it needs. It inherits a flip of the leader.
+    fn start_from_copy(&mut self, id: Id) {
         self.start(id);
         self.server(id).flipped = self.servers[self.after_leader(0).0].flipped.clone();
         self.wait_for("a copy of the leader's state", LIMIT_MS, |world| world.status_of(id).serving);
         assert!(self.count_of("snapshots installed") > 0, "the server has caught up from the log");
+    }
+
+    fn expect_backup(&mut self, id: Id) {
+        let reply = call(self, id, Op::Local(LocalOp::Snapshot));
+        let Some(Ok(Reply::SnapshotTaken { zxid, .. })) = reply else { panic!("Progress: no backup: {reply:?}") };
+        let process = self.servers[id.0].process.as_ref().expect("the server runs");
+        let backup = process.snapshots.dir().copy(zxid).and_then(Backup::from_file).expect("the backup can be read");
+        assert!(backup.value(KEY).is_some(), "SnapshotTruth: the backup lacks a znode");
     }
 
     fn flip_key(&mut self, id: Id, is_in_digest: bool) {
@@ -142,7 +166,16 @@ impl World {
 
 /// Two servers found an ensemble anew while the third is off. Later all three start.
 fn stray_in_each_order(seed: u64) -> World {
-    let order = [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]][seed as usize % 6].map(Id);
+    start_with_stray(seed, |_, _| ())
+}
+
+/// The same, with a disk of a release that has no founding ids.
+fn stray_without_id(seed: u64) -> World {
+    start_with_stray(seed, World::drop_founding_id)
+}
+
+fn start_with_stray(seed: u64, change_disk: fn(&mut World, Id)) -> World {
+    let order = ORDERS[seed as usize % 6].map(Id);
     let was_single = seed / 6 % 2 == 1;
     let stray = if was_single { Id(0) } else { Id(2) };
     let mut world = World::unfounded(seed);
@@ -151,6 +184,7 @@ fn stray_in_each_order(seed: u64) -> World {
     world.expect_write(ELECTION_MS);
     world.running_ids().into_iter().for_each(|id| world.crash(id));
     world.give_stray_disk(stray, was_single);
+    change_disk(&mut world, stray);
     world.server(stray).is_retired = false;
     for id in order {
         world.start(id);
@@ -158,6 +192,24 @@ fn stray_in_each_order(seed: u64) -> World {
         world.advance_by(pause_us);
     }
     world.expect_refusal_of(stray);
+    world
+}
+
+/// A member returns from a release without founding ids. It is welcome, even if it has missed a restore meanwhile.
+fn member_without_id(seed: u64) -> World {
+    let mut world = World::with_key(seed, 3, |_| ());
+    let member = world.after_leader(1);
+    world.crash(member);
+    world.drop_founding_id(member);
+    if seed % 2 == 1 {
+        world.swarm.restores.every_ms = 500;
+        world.schedule_restore();
+        world.wait_for("a restore", LIMIT_MS, |world| world.checker.restores.counts().0 > 0);
+        world.swarm.restores.every_ms = 0;
+    }
+    world.expect_write(ELECTION_MS);
+    world.start(member);
+    world.wait_for("the return of a member", ELECTION_MS, |world| world.status_of(member).serving);
     world
 }
 
@@ -246,6 +298,7 @@ fn flip_in_digest(seed: u64) -> World {
     let (wrong, copy) = (world.after_leader(seed % 2), world.after_leader(2));
     if seed % 4 >= 2 {
         world.crash(copy);
+        world.purge_log_of_leader();
         world.start_from_copy(copy);
         world.advance_by(500_000);
     }
@@ -276,10 +329,18 @@ fn undecidable_difference(seed: u64) -> World {
 /// The third server returns, but has only the word of the wrong leader, also after a restart. The sound follower keeps
 /// its data.
 fn copy_of_wrong_leader(seed: u64) -> World {
-    let mut world = World::with_key(seed, 3, |swarm| swarm.window.cache_bytes = 0);
+    let mut world = World::with_key(seed, 3, |swarm| (swarm.window.cache_bytes, swarm.snapshot_records) = (0, 30));
     let (wrong, copy) = (world.after_leader(0), world.after_leader(2));
     world.crash(copy);
+    assert!(world.take_snapshot(wrong));
     world.flip_key(wrong, true);
+    world.wait_for("a dispute", LIMIT_MS, |world| world.status_of(world.after_leader(1)).differs_since.is_some());
+    // A server that is short of space writes snapshots even of a disputed state.
+    world.report(wrong, vec![DiskInput::Space(SpaceLevel::Short)], false);
+    for _ in 0..150 {
+        world.set("/filler", world.swarm.segment_bytes as usize / 40);
+    }
+    world.report(wrong, vec![DiskInput::Space(SpaceLevel::Ample)], false);
     world.start_from_copy(copy);
     if seed % 2 == 1 {
         world.crash(copy);
@@ -289,7 +350,7 @@ fn copy_of_wrong_leader(seed: u64) -> World {
     world.expect_reported_difference();
     world.set(KEY, 20);
     // No server may start from a snapshot with the flip any more.
-    world.advance_by(100_000);
+    world.advance_by(FOUND_MS * 1000);
     assert!(world.take_snapshot(wrong) && world.take_snapshot(copy));
     world
 }
@@ -310,11 +371,30 @@ fn copy_during_dispute(seed: u64) -> World {
     world
 }
 
+/// The same with backups, which the wrong leader does deliver.
+fn backup_during_dispute(seed: u64) -> World {
+    let mut world = World::with_key(seed, 3, |swarm| swarm.window.cache_bytes = 0);
+    let [wrong, copy] = [0, 2].map(|place| world.after_leader(place));
+    world.crash(copy);
+    world.purge_log_of_leader();
+    world.flip_key(wrong, true);
+    world.set("/other", 1);
+    world.advance_by(REPAIR_MS * 1000);
+    if seed % 2 == 1 {
+        world.report(wrong, vec![DiskInput::Space(SpaceLevel::Short)], false);
+    }
+    world.expect_backup(wrong);
+    world.start(copy);
+    world.expect_repair(wrong, FOUND_MS + ELECTION_MS);
+    world
+}
+
 /// A follower is wrong from its start on, so it cannot tell that the third server's copy is older than the difference.
 fn confirmed_copy(seed: u64) -> World {
     let mut world = World::with_key(seed, 3, |swarm| swarm.window.cache_bytes = 0);
     let (wrong, copy) = (world.after_leader(1), world.after_leader(2));
     world.crash(copy);
+    world.purge_log_of_leader();
     world.start_from_copy(copy);
     world.advance_by(FOUND_MS * 1000);
     if seed % 2 == 1 {
@@ -430,6 +510,72 @@ fn unconfirmed_mismatch(seed: u64) -> World {
         world.expect_repair(wrong, REPAIR_MS);
         world.advance_by(1_000_000);
     }
+    world
+}
+
+/// A member that was down, or has lost its disk, needs a record whose copy in the leader's memory is damaged.
+fn flip_in_cached_record(seed: u64) -> World {
+    let mut world = World::with_key(seed, 3, |swarm| swarm.network.encodes_messages = true);
+    let [leader, absent] = [0, 1].map(|place| world.after_leader(place));
+    world.crash(absent);
+    if seed % 2 == 1 {
+        world.give_empty_disk(absent, Completeness::New);
+    }
+    world.set(KEY, 20);
+    world.flip_record(leader, 0);
+    world.start(absent);
+    world.wait_for("the return of a member", ELECTION_MS, |world| world.status_of(absent).serving);
+    assert!(world.status_of(leader).damaged_record.is_some(), "AlarmTruth: a damaged record is not reported");
+    world
+}
+
+/// For ten seconds, each connection of a follower to its leader breaks at once.
+fn joins_that_fail(seed: u64) -> World {
+    let mut world = World::with_key(seed, 3, |_| ());
+    let [leader, follower] = [0, 1].map(|place| world.after_leader(place));
+    let mut attempts = BTreeSet::new();
+    for _ in 0..100_000 {
+        for connection in world.network.connections_of(follower) {
+            let (number, _) = split_connection_id(connection);
+            if attempts.insert(number) {
+                world.cut(number);
+            }
+        }
+        world.advance_by(100);
+    }
+    assert!(attempts.len() < 15, "BoundedWork: {} attempts to join", attempts.len());
+    let reported = world.status_of(follower).failed_joins.map(|failed| failed.leader);
+    assert_eq!(reported, Some(leader.server_id()), "AlarmTruth: failed attempts to join are not reported");
+    if seed % 2 == 1 {
+        // The pause delays no election.
+        world.crash(leader);
+        world.expect_write(ELECTION_MS / 3);
+    }
+    world
+}
+
+/// A single server finds its only snapshot damaged, and has no space for another one.
+fn damage_on_full_disk(seed: u64) -> World {
+    let id = Id(0);
+    let mut world = World::with_key(seed, 1, |swarm| swarm.check_pause_ms = 100);
+    assert!(world.take_snapshot(id));
+    world.set_capacity(id, 0);
+    let server = world.server(id);
+    server.was_damaged = true;
+    for path in server.disk.paths() {
+        if path.ends_with(".qsnap") {
+            server.disk.tamper(&path, |content| content.truncate(content.len() / 2));
+        } else if path.ends_with("reserve.tmp") {
+            server.disk.remove(&path).unwrap();
+        }
+    }
+    world.wait_for("the check of the files", LIMIT_MS, |world| world.count_of("damaged files found") > 0);
+    world.advance_by(FOUND_MS * 1000);
+    world.expect_backup(id);
+    assert!(world.status_of(id).has_unrepaired_files, "AlarmTruth: a repair that has not happened counts as done");
+    world.set_capacity(id, world.swarm.disk.capacity_bytes);
+    world.wait_for("the repair", LIMIT_MS, |world| !world.status_of(id).has_unrepaired_files);
+    world.crash(id);
     world
 }
 

@@ -9,7 +9,7 @@ use quorate_runtime::scheduler::Scheduler;
 use quorate_storage::sim::{Crash, Faults};
 use quorate_storage::{Completeness, Disk, OpenError, Options, Salt, SimDisk, Storage};
 use quorate_types::{LogHints, OutboxId, ServerId, Zxid};
-use quorate_zab::{Halt, Member, MemberRole, Members};
+use quorate_zab::{Member, MemberRole, Members};
 
 use super::api::Api;
 use super::clients::Client;
@@ -52,7 +52,7 @@ impl World {
         if found.snapshot.is_some() {
             self.count("restarts from a snapshot");
         }
-        if !self.is_stray(id) {
+        if self.is_checked(id) {
             self.server(id).completeness = found.meta.completeness;
             self.checker.history.on_restart(id, &found, recovery.tree().applied());
         }
@@ -201,9 +201,7 @@ impl World {
         match halted {
             Halted::Unsound if is_in_digest == Some(false) => self.repair_from_files(id),
             Halted::Outvoted if is_in_digest == Some(true) => self.repair_from_others(id),
-            Halted::Agreement(Halt::OtherFounding | Halt::OtherHistory { .. }) if self.is_stray(id) => {
-                self.on_stray_halted(id);
-            }
+            Halted::Agreement(halt) if self.is_stray(id) => self.on_stray_halted(id, halt),
             _ => panic!("Divergence: {} halts with {halted:?}", id.server_id()),
         }
     }
@@ -281,8 +279,11 @@ impl World {
     }
 
     fn mark_durable(&mut self, id: Id, ops: Vec<DiskOp>, synced: Option<u64>) {
+        if !self.is_checked(id) {
+            return;
+        }
         let server = &mut self.servers[id.0];
-        let (Some(process), None) = (&mut server.process, &server.stray) else { return };
+        let Some(process) = &mut server.process else { return };
         process.unsynced.extend(ops);
         while let Some(op) = process.unsynced.front()
             && op.token().is_none_or(|token| synced.is_some_and(|synced| token <= synced))
@@ -397,6 +398,10 @@ impl World {
             Some(DiskInput::SnapshotWritten { position, .. }) => {
                 self.count("snapshots");
                 self.check_snapshot(id, position.zxid);
+            }
+            Some(DiskInput::BackupWritten(zxid)) => {
+                self.count("snapshots for backups only");
+                self.check_snapshot(id, *zxid);
             }
             Some(DiskInput::SnapshotFailed) => self.count("failed snapshots"),
             Some(DiskInput::Checked(Checked { damage: Some(damage), .. })) => {

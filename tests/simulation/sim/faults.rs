@@ -53,6 +53,10 @@ pub(crate) enum Fault {
     Flip,
     /// The server gets a disk from another founding.
     Stray,
+    /// An operator runs `quorate recover` for the server.
+    Recover,
+    /// A bit flips in a record that the leader keeps for its learners.
+    FlipRecord,
     /// The end of a [`Fault::Fill`].
     Drain(Id),
     /// The end of a [`Fault::Depose`].
@@ -81,8 +85,8 @@ impl World {
             Fault::CutClient => self.swarm.client_links.cut_every_ms,
             Fault::Depose => self.swarm.depose_every_ms,
             Fault::Damage => self.swarm.damage_every_ms,
-            Fault::Flip => self.swarm.flip_every_ms,
-            Fault::Stray => self.swarm.stray_every_ms,
+            Fault::Flip | Fault::FlipRecord => self.swarm.flip_every_ms,
+            Fault::Stray | Fault::Recover => self.swarm.stray_every_ms,
             Fault::Drain(_) | Fault::Rejoin(_) => 0,
         }
     }
@@ -108,6 +112,8 @@ impl World {
             Fault::Hole,
             Fault::Flip,
             Fault::Stray,
+            Fault::Recover,
+            Fault::FlipRecord,
         ] {
             self.schedule_next(fault);
         }
@@ -169,6 +175,11 @@ impl World {
             Fault::Damage => self.damage_if_allowed(id),
             Fault::Flip => self.flip_if_allowed(id),
             Fault::Stray => self.swap_disk_if_allowed(id),
+            Fault::Recover => self.run_recover_if_allowed(id),
+            Fault::FlipRecord => {
+                let age = self.rngs.faults.below(8) as usize;
+                self.flip_record(self.leader().unwrap_or(id), age);
+            }
             Fault::Rejoin(id) => {
                 self.network.unblock(id);
                 self.check_all_links();

@@ -88,6 +88,16 @@ impl World {
         true
     }
 
+    /// Flips a bit of an applied record, if the server still has it in memory. The newest one has the `age` 0.
+    pub(crate) fn flip_record(&mut self, id: Id, age: usize) {
+        let bit = self.rngs.faults.below(1 << 20) as usize;
+        let server = self.server(id);
+        if let Some(zxid) = server.process.as_mut().and_then(|process| process.replica.flip_cached_record(age, bit)) {
+            server.flipped_records.push(zxid);
+            self.count_fault(id, "flipped record");
+        }
+    }
+
     pub(crate) fn repair_from_files(&mut self, id: Id) {
         self.count_fault(id, "unsound");
         self.end_process(id, Crash::Process);
@@ -116,6 +126,7 @@ impl World {
     pub(crate) fn await_repairs(&mut self) {
         self.wait_for("the repair of wrong states, and the halt of stray servers", LIMIT_MS, |world| {
             world.restart_needed_voters();
+            world.choose_old_data();
             for id in world.ids() {
                 // An operator has to decide.
                 if world.is_wrong(id) && !world.can_repair_itself(id) {

@@ -30,6 +30,7 @@
 //! | AlarmTruth | `alarms`, at every turn and at the end; `driver`, at every check of a file |
 //! | Repair | `flips`, `bad_servers`: a wrong state is replaced in bounded time, and only if that can help |
 //! | StrayApart | `strays`, at every turn of a server with a stray disk |
+//! | NoRollback, MajorityStays | `recoveries` |
 //! | Deterministic | `sim`: two runs of a seed are equal |
 //! | NoPanic | assertions in the servers, which end the run |
 //!
@@ -89,6 +90,9 @@ pub(crate) struct Checker {
     pub(crate) lifetimes: Lifetimes,
     /// Whether the content of txns is checked, which is possible only for those of the usual clients.
     pub(crate) checks_txns: bool,
+    /// Ends when the servers go on with another founding. The usual clients then find no server, and `recoveries`
+    /// checks the writes of its own.
+    pub(crate) knows_history: bool,
 }
 
 impl Checker {
@@ -107,6 +111,7 @@ impl Checker {
             administration: Administration::default(),
             lifetimes: Lifetimes::new(drift),
             checks_txns: true,
+            knows_history: true,
         }
     }
 

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use quorate_types::mutation::run_mutations;
 
 use super::world::World;
-use super::{THREADS, bad_servers, failure_summary, progress, races, resumption, takeover};
+use super::{THREADS, bad_servers, failure_summary, progress, races, recoveries, resumption, takeover};
 use crate::tenants;
 
 /// Maximum number of seeds until an error is found. The usual runs would miss an error that needs more: give it a
@@ -107,12 +107,15 @@ const RACE_MUTATIONS: &[(&str, &str)] = &[
 /// Errors that the runs with one bad server find.
 const BAD_SERVER_MUTATIONS: &[(&str, &str)] = &[
     ("amnesiac-outvotes", "a server gives up its data to a quorum that cannot elect a leader"),
+    ("backup-awaits-repair", "a server that cannot repair its files delivers no backup"),
+    ("cached-record-unchecked", "a leader sends a record whose copy in memory is damaged"),
     ("common-failure-forgotten", "a poll that reaches no other server refutes a common failure"),
     ("copy-forgotten-at-start", "a restart turns a copy into a witness"),
     ("copy-never-confirmed", "a copy is no witness even after a poll has confirmed it"),
     ("copy-outvotes", "a copy of a disputed state counts as a second witness"),
     ("difference-ignored", "a learner ignores that its digest is not the leader's"),
     ("difference-polled-once", "a difference that a poll has not decided is never polled again"),
+    ("disputed-backup-kept", "the snapshot for a backup of a disputed state also serves learners"),
     ("disputed-snapshot-written", "routine snapshots go on while states differ"),
     ("failing-majority-restarts", "servers restart although a majority fails its check"),
     ("failures-add-up", "a sound reading does not clear an unsound one"),
@@ -120,17 +123,41 @@ const BAD_SERVER_MUTATIONS: &[(&str, &str)] = &[
     ("foreign-unnoticed", "a server takes the history of another founding for its own"),
     ("futile-repair-repeated", "a repair that has not helped is repeated at once"),
     ("good-repair-pauses", "a repair that has helped delays the next one"),
+    ("joins-fail-silently", "a server does not report that it fails to join its leader"),
+    ("joins-without-pause", "a server that fails to join its leader tries again at once"),
     ("lone-repairs-at-once", "servers that cannot poll each other restart together"),
     ("memory-never-checked", "a server reads its state only for snapshots and polls"),
     ("minority-outvotes", "two servers outvote a third although they are no quorum"),
+    ("missing-id-always-foreign", "a member that has lost the founding id of its own history is refused"),
+    ("missing-id-never-foreign", "an unrelated history without a founding id is accepted"),
     ("one-reading-confirms", "a server restarts after one unsound reading"),
     ("only-voter-outvotes", "an observer gives up its data on the word of the only voter"),
     ("poll-awaits-departed", "a poll waits for a learner that has left"),
     ("repair-from-damaged-files", "a server drops its memory although no sound copy is known"),
+    ("repair-reported-early", "damaged files count as repaired before a new snapshot is written"),
     ("stray-by-one-word", "one foreign server makes a server halt"),
     ("stray-never-halts", "a server keeps running although a quorum is foreign"),
     ("unsound-snapshot-counts", "a snapshot counts although its content does not have the digest"),
     ("unsound-snapshot-ignored", "a discarded snapshot begins no poll"),
+];
+
+/// Errors that the runs with a recovery find.
+const RECOVERY_MUTATIONS: &[(&str, &str)] = &[
+    ("deferral-ends-with-link", "old members elect a leader while the recovered server restarts"),
+    ("election-is-outage", "a majority that is electing its next leader defers to a recovery"),
+    ("frozen-counts-as-serving", "old members that were frozen during a recovery overrule it"),
+    ("old-members-elect", "old members elect a leader although they know of a recovery"),
+    ("overruled-by-quorum-only", "a recovered server that reaches only the leader never halts"),
+    ("overruling-needs-all", "a history without a founding id gets none while a member is recovered"),
+    ("overruling-needs-id", "a majority that cannot get a founding id does not announce its decision"),
+    ("overruling-not-logged", "a leader begins no epoch to overrule a recovery"),
+    ("overruling-of-others-ignored", "a member that was down defers to a recovery that the others have overruled"),
+    ("recovered-serves-beside-majority", "a recovered server accepts writes although an old member has a leader"),
+    ("recovered-yields-to-waiting", "a recovered server halts because of old members that only wait"),
+    ("recovery-forgets-ancestors", "a second recovery drops what the first one was recovered from"),
+    ("recovery-needs-id", "old members without a founding id are not known as such"),
+    ("start-without-wait", "a server that starts votes before it has heard of the other members"),
+    ("superseded-never-halts", "an old member keeps running although a quorum has the recovered data"),
 ];
 
 /// The failure of a seed, if it fails.
@@ -173,6 +200,7 @@ fn each_is_found() {
         find(MUTATIONS, failure),
         find(RACE_MUTATIONS, races::failure),
         find(BAD_SERVER_MUTATIONS, bad_servers::failure),
+        find(RECOVERY_MUTATIONS, recoveries::failure),
         find(TENANT_MUTATIONS, tenants::failure),
         find(TAKEOVER_MUTATIONS, takeover::failure),
         find(PROGRESS_MUTATIONS, progress::failure),

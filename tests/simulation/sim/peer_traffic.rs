@@ -187,7 +187,7 @@ impl World {
         }
         let origin = if split_connection_id(connection).1 == 0 { Origin::Dialed } else { Origin::Accepted };
         let message = if self.swarm.network.encodes_messages { round_trip(&message, origin) } else { message };
-        if !self.is_stray(id) {
+        if self.is_checked(id) {
             self.checker.history.on_send(id, to.server_id(), &message);
         }
         let reported_touches = self.checker.sessions.reported_touches(id);

@@ -75,6 +75,7 @@ impl World {
         self.await_repairs();
         self.wait_for("a common leader", LIMIT_MS, |world| {
             world.restart_needed_voters();
+            world.choose_old_data();
             world.has_converged()
         });
         self.check_txn_times();

@@ -51,6 +51,8 @@ pub(crate) struct Server {
     pub(crate) was_damaged: bool,
     pub(crate) flipped: Option<Flipped>,
     pub(crate) was_flipped: bool,
+    /// The records in which a bit has flipped while they were kept for learners.
+    pub(crate) flipped_records: Vec<Zxid>,
     /// See [`quorate_replica::Config::repairs`].
     pub(crate) repairs: u32,
     pub(crate) stray: Option<Stray>,

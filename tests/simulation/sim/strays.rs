@@ -1,5 +1,5 @@
 //! `Stray`: a server whose disk is left over from another founding under the same name. The disk comes from a simulated
-//! ensemble of its own.
+//! ensemble of its own. After a recovery, the servers of the side that the checks do not follow are stray, too.
 //!
 //! StrayApart: such a server keeps its history, and neither leads nor follows. The checks of the ensemble's history do
 //! not know it, so they fail if it counts in a quorum, or if another server takes a record from it.
@@ -8,6 +8,7 @@ use quorate_replica::DiskOp;
 use quorate_storage::sim::Crash;
 use quorate_storage::{Completeness, SimDisk};
 use quorate_types::{Role, ServerId, Status, Zxid};
+use quorate_zab::Halt;
 
 use super::quiescence::LIMIT_MS;
 use super::server::Id;
@@ -19,19 +20,35 @@ const RESTART_US: u64 = 1_000_000;
 pub(crate) struct Stray {
     /// The last durable record of its history.
     last: Zxid,
-    /// It was an ensemble of one, so it leads itself until it hears of the others.
-    was_single: bool,
+    origin: Origin,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Origin {
+    Leftover { was_single: bool },
+    Recovered,
+    OldMember,
 }
 
 impl Stray {
+    pub(crate) fn recovered(last: Zxid) -> Stray {
+        Stray { last, origin: Origin::Recovered }
+    }
+
+    pub(crate) fn old_member(last: Zxid) -> Stray {
+        Stray { last, origin: Origin::OldMember }
+    }
+
     pub(crate) fn check_turn(&self, status: &Status, disk: &[DiskOp]) {
+        // An ensemble of one leads itself until it hears of the others.
+        let is_single = matches!(self.origin, Origin::Leftover { was_single: true } | Origin::Recovered);
         let changes_history = |op: &DiskOp| match op {
-            DiskOp::Append { .. } => !self.was_single,
+            DiskOp::Append { .. } => !is_single,
             _ => matches!(op, DiskOp::Truncate { .. } | DiskOp::Install { .. }),
         };
         let is_kept = status.logged >= self.last && !disk.iter().any(changes_history);
         assert!(is_kept, "StrayApart: a stray server changes its history: {status:?}");
-        let is_apart = status.leader == ServerId::default() || self.was_single && status.role == Role::Leading;
+        let is_apart = status.leader == ServerId::default() || is_single && status.role == Role::Leading;
         assert!(is_apart, "StrayApart: a stray server has a leader: {status:?}");
     }
 }
@@ -41,13 +58,31 @@ impl World {
         self.servers[id.0].stray.is_some()
     }
 
+    /// Whether the checks of the ensemble's history know what this server does.
+    pub(crate) fn is_checked(&self, id: Id) -> bool {
+        self.checker.knows_history && !self.is_stray(id)
+    }
+
     /// A server without a history has no ensemble yet, and may join either. So all others need one.
-    pub(crate) fn swap_disk_if_allowed(&mut self, id: Id) {
+    fn may_become_stray(&self, id: Id) -> bool {
         let has_history = |other: Id| {
             let disk = self.servers[other.0].disk.fork().crash(Crash::Power);
             self.recover(other, disk).is_ok_and(|recovered| recovered.recovery.tree().applied() > Zxid::ZERO)
         };
-        if self.may_lose_data(id) && self.ids().into_iter().all(has_history) {
+        self.may_lose_data(id) && self.ids().into_iter().all(has_history)
+    }
+
+    /// The operator does not look whether the other servers serve, are down, or are cut off.
+    pub(crate) fn run_recover_if_allowed(&mut self, id: Id) {
+        if self.may_become_stray(id) && self.servers[id.0].flipped.is_none() {
+            self.count_fault(id, "recovered");
+            self.crash_and_restart(id);
+            self.run_recover(id);
+        }
+    }
+
+    pub(crate) fn swap_disk_if_allowed(&mut self, id: Id) {
+        if self.may_become_stray(id) {
             self.count_fault(id, "stray disk");
             self.crash_and_restart(id);
             let was_single = id == Id(0) && self.rngs.faults.coin();
@@ -59,10 +94,18 @@ impl World {
     pub(crate) fn give_stray_disk(&mut self, id: Id, was_single: bool) {
         let (disk, last) = self.leftover_disk(id, was_single);
         self.count(if last > self.checker.history.last() { "stray disks ahead" } else { "stray disks behind" });
+        self.make_stray(id, disk, Stray { last, origin: Origin::Leftover { was_single } });
+    }
+
+    pub(crate) fn make_stray(&mut self, id: Id, disk: SimDisk, stray: Stray) {
         disk.set_faults(self.swarm.disk.clone());
         let server = self.server(id);
-        (server.disk, server.completeness, server.has_undetected_damage) = (disk, Completeness::Incomplete, false);
-        (server.stray, server.was_stray, server.led_by) = (Some(Stray { last, was_single }), true, ServerId::default());
+        server.disk = disk;
+        server.completeness = Completeness::Incomplete;
+        server.has_undetected_damage = false;
+        server.stray = Some(stray);
+        server.was_stray = true;
+        server.led_by = ServerId::default();
         self.checker.history.on_wipe(id);
     }
 
@@ -88,8 +131,14 @@ impl World {
     }
 
     /// The server is started again and again, until an operator sets its data aside.
-    pub(crate) fn on_stray_halted(&mut self, id: Id) {
-        self.count("strays halted");
+    pub(crate) fn on_stray_halted(&mut self, id: Id, halt: Halt) {
+        let origin = self.servers[id.0].stray.as_ref().expect("the server is stray").origin;
+        self.count(match (origin, halt) {
+            (Origin::Leftover { .. }, Halt::OtherFounding | Halt::OtherHistory { .. }) => "strays halted",
+            (Origin::Recovered, Halt::Overruled { .. }) => "recoveries overruled",
+            (Origin::OldMember, Halt::Superseded { .. }) => "old members halted",
+            _ => panic!("Divergence: {origin:?} {id:?} halts with {halt:?}"),
+        });
         self.end_process(id, Crash::Process);
         if self.faults_stopped || self.swarm.stray_every_ms > 0 && self.rngs.faults.below(4) == 0 {
             self.give_empty_disk(id, Completeness::New);

@@ -381,8 +381,10 @@ fn draw_timing(rng: &mut Rng, is_relaxed: bool) -> Timing {
     let production = if is_relaxed { Timing { ping_ms: 3 * production.ping_ms, ..production } } else { production };
     match rng.below(3) {
         0 => production,
-        1 => Timing { epoch_interval_ms: 1_000, init_limit_ms: 3_000, ..production },
-        _ => Timing { sync_limit_ms: 500, init_limit_ms: 2_000, epoch_interval_ms: 500, ..production },
+        1 => Timing { start_wait_ms: 200, epoch_interval_ms: 1_000, init_limit_ms: 3_000, ..production },
+        _ => {
+            Timing { start_wait_ms: 0, sync_limit_ms: 500, init_limit_ms: 2_000, epoch_interval_ms: 500, ..production }
+        }
     }
 }
 

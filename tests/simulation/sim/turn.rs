@@ -231,7 +231,8 @@ impl World {
         }
         match &self.servers[id.0].stray {
             Some(stray) => stray.check_turn(&status, &effects.disk),
-            None => self.check_turn(id, &status, &effects, now),
+            None if self.checker.knows_history => self.check_turn(id, &status, &effects, now),
+            None => {}
         }
         self.submit(id, &mut effects);
         for output in effects.peers.drain(..) {

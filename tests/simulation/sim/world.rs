@@ -263,7 +263,7 @@ impl World {
 
     /// The servers that run as a part of this ensemble, which a stray one does not.
     pub(crate) fn running_ids(&self) -> Vec<Id> {
-        self.ids().into_iter().filter(|id| self.is_running(*id) && !self.is_stray(*id)).collect()
+        self.ids().into_iter().filter(|id| self.is_running(*id) && self.is_checked(*id)).collect()
     }
 
     pub(crate) fn is_running(&self, id: Id) -> bool {
@@ -435,6 +435,7 @@ fn make_server(id: Id, completeness: Completeness, swarm: &Swarm, rng: &mut Rng)
         was_damaged: false,
         flipped: None,
         was_flipped: false,
+        flipped_records: Vec::new(),
         repairs: 0,
         stray: None,
         was_stray: false,

@@ -104,7 +104,7 @@ impl<'a> StatusDocument<'a> {
             disk_capacity_bytes: capacity,
             awaited_ids: &status.awaited_ids,
             cut_links: details.cut_links.iter().map(CutLinkDocument::from).collect(),
-            missing: status.missing_servers_with(details).filter(|_| !status.serving),
+            missing: ensemble.missing_servers().filter(|_| !status.serving),
             members: members::describe(&status.members),
             problems: ensemble.problems(clock_ahead_ms).into_iter().map(|problem| problem.text).collect(),
             servers: ServerDocument::of_all(ensemble),
@@ -191,8 +191,9 @@ fn table(status: &StatusDocument<'_>) -> Table {
 /// Returns a table with a column for each server.
 fn side_by_side(servers: &[ServerDocument<'_>]) -> Table {
     type Cell = fn(&FiguresDocument<'_>) -> Option<String>;
-    let rows: [(&str, Cell); 13] = [
+    let rows: [(&str, Cell); 14] = [
         ("version", |server| Some(server.version.to_owned())),
+        ("founding", |server| server.founding_id.clone()),
         ("uptime", |server| Some(format_duration(server.uptime_ms.into()))),
         ("reads/s", |server| Some(format!("{:.1}", server.reads_per_second))),
         ("writes/s", |server| Some(format!("{:.1}", server.writes_per_second))),

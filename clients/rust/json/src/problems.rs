@@ -1,5 +1,8 @@
 //! Finds what is wrong with an ensemble, for the command line and the web console alike. Each text says what to do.
 
+mod foundings;
+
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use quorate_client::ops::StatusDetails;
@@ -91,20 +94,20 @@ impl Ensemble {
         let mut problems = self.of_settings();
         // With wrong settings, starting or initializing servers does not help.
         let lacks_servers = problems.is_empty() && !status.serving && !status.disk_full;
+        // Before a full disk, which an operator might mend by a restart.
+        problems.extend(self.figures().filter_map(|(id, figures)| of_damage(id, figures)));
         problems.extend(self.figures().filter_map(|(id, figures)| self.of_disk(id, &figures.storage?)));
-        problems.extend(self.figures().filter_map(|(id, figures)| of_damage(id, &figures.storage?)));
         problems.extend(self.figures().filter_map(|(id, figures)| of_state(id, figures)));
-        let foundings = self.of_foundings();
-        // The advice for missing servers compares zxids, which mean nothing between two foundings.
-        let missing = status.missing_servers_with(details).filter(|_| foundings.is_empty());
-        problems.extend(foundings);
+        problems.extend(self.figures().filter_map(|(id, figures)| of_damaged_txn(id, figures)));
+        problems.extend(self.of_foundings());
+        problems.extend(self.figures().filter_map(|(id, figures)| of_failed_joins(id, figures)));
         if lacks_servers {
             let page = if status.awaited_ids.is_empty() {
                 "operating/trouble.md#no-quorum"
             } else {
                 "operating/starting.md#three-servers"
             };
-            problems.push(match missing {
+            problems.push(match self.missing_servers() {
                 Some(text) => problem(Critical, None, page, text),
                 None => why_not_serving(status),
             });
@@ -131,6 +134,15 @@ impl Ensemble {
         }
         problems.sort_by_key(|problem| problem.severity);
         problems
+    }
+
+    /// Which voters are missing, and what to do. That advice compares zxids, which mean nothing between two foundings.
+    #[must_use]
+    pub fn missing_servers(&self) -> Option<String> {
+        match self.of_foundings().is_empty() {
+            true => self.status.missing_servers_with(&self.details),
+            false => None,
+        }
     }
 
     /// The log of a server may notice a shortage before the next measurement of its volume.
@@ -168,36 +180,6 @@ impl Ensemble {
             failure.running && (failure.server_id == own || self.status.members.iter().any(is_cut_off))
         };
         self.details.connection_failures.iter().filter(is_mistake).map(describe).collect()
-    }
-
-    /// Two servers call each other foreign, so only the word of one that serves together with others counts.
-    fn is_stray(&self, id: u32) -> bool {
-        let with_state = |state| self.status.members.iter().filter(move |member| member.state == state);
-        let has_learners = with_state(MemberState::Following).chain(with_state(MemberState::Observing)).count() > 0;
-        let leads_others = |id| has_learners && with_state(MemberState::Leading).any(|leader| leader.server_id == id);
-        self.figures()
-            .filter(|(witness, figures)| figures.role() != proto::Role::Leading || leads_others(*witness))
-            .any(|(_, figures)| figures.serving && figures.foreign_ids.contains(&id))
-    }
-
-    fn of_foundings(&self) -> Vec<ClusterProblem> {
-        let page = "operating/wrong-data.md#a-disk-of-another-ensemble";
-        let of_stray = |id: u32| {
-            let text = format!(
-                "server {id} has data from another founding of an ensemble with this name, and does not count: start \
-                 it with its right disk, or with a new data directory (keep the old one)"
-            );
-            self.is_stray(id).then(|| problem(Warning, id, page, text))
-        };
-        let undecided = self.figures().filter(|(id, _)| !self.is_stray(*id)).find_map(|(id, figures)| {
-            let other = figures.foreign_ids.iter().find(|other| !self.is_stray(**other))?;
-            let text = format!(
-                "servers {id} and {other} have data from different foundings of an ensemble with this name: keep all \
-                 data directories, and start the other servers, so that a majority decides"
-            );
-            Some(problem(Critical, None, page, text))
-        });
-        self.status.members.iter().filter_map(|member| of_stray(member.server_id)).chain(undecided).collect()
     }
 
     fn of_disk(&self, id: u32, disk: &StorageSummary) -> Option<ClusterProblem> {
@@ -298,13 +280,43 @@ impl Ensemble {
     }
 }
 
-fn of_damage(id: u32, disk: &StorageSummary) -> Option<ClusterProblem> {
+fn of_damage(id: u32, figures: &ServerFigures) -> Option<ClusterProblem> {
+    let page = "operating/disks.md#damage-found-while-the-server-runs";
+    let outcome = match figures.files_unrepaired {
+        Some(true) => {
+            let text = format!(
+                "server {id} has damaged files that are not repaired yet: do not restart it, because its memory may be \
+                 the only copy. If that lasts, take a backup with `quorate backup FILE`, or if that fails, with `quorate \
+                 export /`. Then make room on its disk, or mend what its log names"
+            );
+            return Some(problem(Critical, id, page, text));
+        }
+        Some(false) => "has replaced the damaged data",
+        // An earlier release does not report whether the repair is done.
+        None => "tries to replace such files by a new snapshot",
+    };
+    let count = figures.storage?.damaged_files;
     let text = format!(
-        "server {id} has found {} damaged or missing since its start, and replaces such files by a new snapshot: its \
-         log names them. Check the disk with `dmesg` and `smartctl`",
-        count_of(disk.damaged_files, "file")
+        "server {id} has found {} damaged or missing since its start, and {outcome}: its log names the files. Check the \
+         disk with `dmesg` and `smartctl`",
+        count_of(count, "file")
     );
-    (disk.damaged_files > 0).then(|| problem(Warning, id, "operating/disks.md", text))
+    (count > 0).then(|| problem(Warning, id, page, text))
+}
+
+fn of_damaged_txn(id: u32, figures: &ServerFigures) -> Option<ClusterProblem> {
+    let text = format!(
+        "server {id} has found txn {:#x} damaged in its memory, and sends it from its log: check the memory of its host, \
+         beginning with `dmesg`",
+        figures.damaged_txn_zxid?
+    );
+    Some(problem(Warning, id, "operating/wrong-data.md#damaged-memory", text))
+}
+
+fn of_failed_joins(id: u32, figures: &ServerFigures) -> Option<ClusterProblem> {
+    let proto::FailedJoins { leader_id, attempts, cause } = figures.failed_joins.as_ref()?;
+    let text = format!("server {id} cannot join the leader, server {leader_id}, in {attempts} attempts: {cause}");
+    Some(problem(Warning, id, "operating/trouble.md#a-server-cannot-join", text))
 }
 
 fn of_state(id: u32, figures: &ServerFigures) -> Option<ClusterProblem> {
@@ -322,8 +334,10 @@ fn of_state(id: u32, figures: &ServerFigures) -> Option<ClusterProblem> {
         );
         Some(problem(Critical, id, undecided, text))
     } else {
+        // Until it serves, the server may still be copying the state of the others.
+        let action = if figures.serving { "replaced" } else { "dropped" };
         let text = format!(
-            "server {id} has replaced a wrong state {} since its process began: check the memory of its host, \
+            "server {id} has {action} a wrong state {} since its process began: check the memory of its host, \
              beginning with `dmesg`",
             count_of(figures.repairs.into(), "time")
         );
@@ -394,11 +408,16 @@ fn why_not_serving(status: &Status) -> ClusterProblem {
     problem(Critical, own, "operating/trouble.md#no-quorum", text)
 }
 
-/// Returns "server 1", or "servers 1, 2".
 fn who_cannot_reach(id: u32, details: &StatusDetails) -> Option<String> {
-    let ids: Vec<String> =
-        details.cut_links.iter().filter(|(_, to)| *to == id).map(|(from, _)| from.to_string()).collect();
-    (!ids.is_empty()).then(|| format!("server{} {}", if ids.len() > 1 { "s" } else { "" }, ids.join(", ")))
+    let mut ids = details.cut_links.iter().filter(|(_, to)| *to == id).map(|(from, _)| *from).peekable();
+    ids.peek()?;
+    Some(name_servers(ids))
+}
+
+/// Returns "server 1", or "servers 1, 2".
+fn name_servers(ids: impl Iterator<Item = u32>) -> String {
+    let ids: Vec<String> = ids.collect::<BTreeSet<u32>>().iter().map(u32::to_string).collect();
+    format!("server{} {}", if ids.len() > 1 { "s" } else { "" }, ids.join(", "))
 }
 
 /// Whether a quorum remains if another voter fails.
@@ -460,6 +479,9 @@ mod tests {
         check(|all| figures(all, 2).unsound = true, Critical, Some(2), "memory of server 2 is damaged");
         check(|all| figures(all, 2).differs_since_zxid = Some(26), Critical, Some(2), "since zxid 0x1a");
         check(|all| figures(all, 2).repairs = 2, Warning, Some(2), "a wrong state 2 times");
+        check(|all| figures(all, 2).files_unrepaired = Some(true), Critical, Some(2), "not repaired yet");
+        check(|all| figures(all, 2).damaged_txn_zxid = Some(26), Warning, Some(2), "txn 0x1a damaged");
+        check(|all| figures(all, 2).failed_joins = Some(Default::default()), Warning, Some(2), "cannot join");
         fn pool(wait_ms: u64, age_ms: u64) -> Option<proto::PoolFigures> {
             let closings = vec![proto::PoolClosing { age_ms, ..Default::default() }];
             Some(proto::PoolFigures { waiting: 7, wait_ms, closings, ..Default::default() })

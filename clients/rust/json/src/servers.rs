@@ -107,6 +107,9 @@ pub struct FiguresDocument<'a> {
     quotas_exceeded: u64,
     /// The certificates that the server presents.
     certificates: Vec<CertificateDocument<'a>>,
+    /// The founding that the server's data is from; null if it is not known.
+    #[schema(example = "0x5c1d09e2b7a4f683")]
+    pub founding_id: Option<String>,
 }
 
 /// A certificate that a server presents.
@@ -217,6 +220,7 @@ impl<'a> From<&'a proto::ServerFigures> for FiguresDocument<'a> {
             watches: now.watches,
             znodes: now.znodes,
             data_bytes: figures.data_bytes,
+            founding_id: figures.founding_id.map(|id| format!("{id:#x}")),
             quotas_exceeded: figures.quotas_exceeded,
             certificates: figures.certificates.iter().map(certificate).collect(),
         }

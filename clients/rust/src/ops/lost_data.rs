@@ -6,7 +6,7 @@ use crate::{Member, MemberState, Membership};
 /// How to begin a new ensemble. `--initialize` is necessary even with an empty directory: without this flag, a server
 /// does not count as new if it finds its previous data in a renamed directory.
 const START_NEW_ENSEMBLE: &str =
-    "start all servers once with --initialize and new data directories (keep the old ones)";
+    "stop all servers, run `quorate set-aside DATA_DIR` on each host, start them once with --initialize";
 
 /// Describes which voters may lack data, and what to do. `None` if no voter did.
 pub(super) fn describe_lost_data(members: &[Member]) -> Option<String> {
@@ -19,7 +19,8 @@ pub(super) fn describe_lost_data(members: &[Member]) -> Option<String> {
     };
     if kept.is_empty() {
         return Some(format!(
-            "{cause}, so there is no quorum: {START_NEW_ENSEMBLE}, and restore a backup with `quorate restore FILE`"
+            "{cause}, so there is no quorum: {START_NEW_ENSEMBLE}, and restore a backup with `quorate restore FILE`. \
+             The writes after that backup are lost"
         ));
     }
     let quorum = (lost.len() + kept.len()) / 2 + 1;
@@ -34,10 +35,12 @@ pub(super) fn describe_lost_data(members: &[Member]) -> Option<String> {
         };
         return Some(format!("{cause} until the data is copied from a leader{start}"));
     }
-    let choice = if survivors.len() > 1 { "the one with the highest zxid of servers" } else { "server" };
+    let choice =
+        if survivors.len() > 1 { "the one with the right founding and the highest zxid of servers" } else { "server" };
     Some(format!(
         "{cause}, so there is no quorum. Bring a lost disk back; or stop all servers, run `quorate recover DATA_DIR` on \
-         the host of {choice} {}, and start the others with new data directories (keep the old ones)",
+         the host of {choice} {}, run `quorate set-aside DATA_DIR` on the other hosts, and start all servers. Writes \
+         that only the lost disks had are lost",
         join_ids(&survivors)
     ))
 }
@@ -94,7 +97,7 @@ mod tests {
     #[test]
     fn latest_of_several_survivors_is_recovered() {
         let text = describe(&[LOST, LOST, KEPT, KEPT]).unwrap();
-        assert!(text.contains("the one with the highest zxid of servers 3 and 4,"), "{text}");
+        assert!(text.contains("the right founding and the highest zxid of servers 3 and 4,"), "{text}");
     }
 
     #[test]

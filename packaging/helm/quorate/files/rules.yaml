@@ -303,15 +303,35 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} found its snapshot or its log damaged or missing"
           action: >-
-            The server replaces the file by a new snapshot, and its log output names the file. Check the disk with
-            `dmesg` and `smartctl`.
+            `quorate status` shows whether a new snapshot has replaced the file, which the server's log output names.
+            Check the disk with `dmesg` and `smartctl`.
           runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/disks.md#damaged-data
+
+      - alert: QuorateFilesNotRepaired
+        expr: quorate_files_unrepaired == 1
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "the damaged files of {{ $labels.instance }} are not repaired yet"
+          action: >-
+            Do not restart the server: its memory may be the only copy. Take a backup with `quorate backup FILE`, or if
+            that fails, with `quorate export /`. Then make room on its disk, or mend what its log output names.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/disks.md#damaged-data
+
+      - alert: QuorateCannotJoin
+        expr: quorate_failed_joins > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has failed to join its leader {{ $value }} times in a row"
+          action: "`quorate status` and the server's log output have the cause, and say what to do."
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/trouble.md#a-server-cannot-join
 
       - alert: QuorateStateRepaired
         expr: increase(quorate_state_repairs_total[1h]) > 0
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} found its state wrong, and has replaced it"
+          summary: "{{ $labels.instance }} found its state wrong, and has dropped it"
           action: "Look for memory errors with `dmesg`, and replace the host if this happens again."
           runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/wrong-data.md#damaged-memory
 

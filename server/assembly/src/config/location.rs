@@ -19,9 +19,11 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use quorate_storage::layout::META;
+use quorate_storage::layout::{META, SET_ASIDE_PREFIX};
 use quorate_storage::replace_record;
 use thiserror::Error;
+
+use super::shell::move_command;
 
 /// Name of the data directory below `dataDir` or `dataLogDir`.
 pub(super) const DATA_DIR: &str = "quorate";
@@ -66,14 +68,15 @@ pub(super) struct Location {
 pub enum LocationError {
     /// The configured directory is empty, and another one has data.
     #[error(
-        "the data directory {configured} is empty, but {found} has data. Move it (`mv {found} {configured}`) or set \
-         the data directory to {found}; to start with an empty tree, start once with --initialize"
+        "the data directory {configured} is empty, but {found} has data. Move it as the server's user ({}), or set \
+         the data directory to {found}; to start with an empty tree, start once with --initialize",
+        move_command(found, configured)
     )]
     Elsewhere { configured: PathBuf, found: PathBuf },
     /// Two directories have data, and the last start did not use the configured one.
     #[error(
         "the configured data directory {configured} has data, and so has {last_used}, which the server used last. \
-         Rename the outdated directory and restart"
+         Run `quorate set-aside` for the outdated directory, and restart"
     )]
     Both { configured: PathBuf, last_used: PathBuf },
     /// The data was in another directory, which is missing or empty.
@@ -115,7 +118,8 @@ impl DataDirSearch<'_> {
             }
             let warning = format!(
                 "the data stays in {found}, although the configuration names {configured}; to move it, stop the server \
-                 and run `mv {found} {configured}`",
+                 and run, as the server's user, {}",
+                move_command(&found, configured),
                 found = found.display(),
                 configured = configured.display()
             );
@@ -135,6 +139,7 @@ impl DataDirSearch<'_> {
             Some(found) if !is_member && holds_data(&found) => {
                 Err(LocationError::Elsewhere { configured: configured.clone(), found })
             }
+            Some(expected) if !is_member && was_set_aside(&expected) => Ok(found_in(configured)),
             Some(expected) if !is_member => Err(LocationError::Missing { configured: configured.clone(), expected }),
             lost => Ok(Location { lost, ..found_in(configured) }),
         }
@@ -199,6 +204,12 @@ pub fn record_location(data_dir: &Path, zoo_cfg_dirs: &[PathBuf]) {
 
 fn holds_data(dir: &Path) -> bool {
     dir.join(META).exists()
+}
+
+/// Whether an operator has run `quorate set-aside` for this directory, which is then not empty by mistake.
+pub(super) fn was_set_aside(dir: &Path) -> bool {
+    let mut entries = fs::read_dir(dir).into_iter().flatten().flatten();
+    entries.any(|entry| entry.file_name().as_bytes().starts_with(SET_ASIDE_PREFIX.as_bytes()))
 }
 
 fn is_same_or_below(path: &Path, dir: &Path) -> bool {

@@ -2,21 +2,33 @@
 
 use std::path::Path;
 
+use quorate_storage::layout;
+
 /// The command that makes the data directory of a stopped server usable again: see `docs/operating/lost-disks.md`.
 #[must_use]
 pub fn recover_command(data_dir: &Path) -> String {
-    // The operator may be in another directory than the server.
-    let data_dir = std::path::absolute(data_dir).unwrap_or_else(|_| data_dir.to_owned());
-    format!("`quorate recover {}`", quote_path(&data_dir))
+    format!("`quorate recover {}`", quote_absolute(data_dir))
 }
 
-/// The command after which a member of an ensemble starts without its data, and copies that of the others.
+/// The command after which a server starts without its data. A member of an ensemble then copies that of the others.
 #[must_use]
 pub fn set_aside_command(data_dir: &Path) -> String {
-    let data_dir = std::path::absolute(data_dir).unwrap_or_else(|_| data_dir.to_owned());
-    let mut renamed = data_dir.clone().into_os_string();
-    renamed.push(".old");
-    format!("`mv {} {}`", quote_path(&data_dir), quote_path(Path::new(&renamed)))
+    format!("`quorate set-aside {}`", quote_absolute(data_dir))
+}
+
+/// The command that moves the data to another directory. It moves the content, because either directory may be a mount
+/// point, which can be neither renamed nor replaced.
+pub(super) fn move_command(from: &Path, to: &Path) -> String {
+    let records = layout::RECORDS.iter().map(|name| from.join(name)).filter(|path| path.exists());
+    let records: Vec<String> = records.map(|path| quote_absolute(&path)).collect();
+    let to = quote_absolute(to);
+    format!("`mkdir -p {to} && mv {}/gen-* {} {to}`", quote_absolute(from), records.join(" "))
+}
+
+/// A path as an argument of a command. The operator may be in another directory than the server.
+#[must_use]
+pub fn quote_absolute(path: &Path) -> String {
+    quote_path(&std::path::absolute(path).unwrap_or_else(|_| path.to_owned()))
 }
 
 pub(super) fn quote_path(path: &Path) -> String {

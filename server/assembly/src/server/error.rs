@@ -7,12 +7,13 @@ use quorate_auth::AuthFileError;
 use quorate_net::tls::TlsError;
 use quorate_replica::UnknownTxn;
 use quorate_runtime::durable::RecoverError;
+use quorate_runtime::telemetry::trouble_log::describe_unrecovered;
 use quorate_storage::InitializeError;
 use quorate_types::{ClusterId, ServerId, Zxid};
 use thiserror::Error;
 
 use super::VolumeError;
-use crate::config::recover_command;
+use crate::config::{recover_command, set_aside_command};
 
 /// A server could not be started. The details are in the chain of sources.
 #[derive(Debug, Error)]
@@ -40,9 +41,9 @@ pub enum StartError {
     LostMeta { path: PathBuf },
     #[error(
         "the data directory {} belongs to server {} of ensemble {}, not to server {} of ensemble {}: correct data_dir, \
-         server_id or cluster_name. If other servers have the data, start this one with an empty directory. To begin a \
-         new ensemble with this data, stop all servers and run, on one host: {}",
-        path.display(), found.0, found.1, wanted.0, wanted.1, recover_command(path)
+         server_id or cluster_name. If other servers have the data, start this one after {}. To begin a new \
+         ensemble with this data, stop all servers and run, on one host: {}",
+        path.display(), found.0, found.1, wanted.0, wanted.1, set_aside_command(path), recover_command(path)
     )]
     Owner {
         path: PathBuf,
@@ -83,8 +84,8 @@ pub enum Failure {
     /// The committed histories of this server and the leader differ.
     #[error(
         "the histories of this server and the leader differ after zxid {0}, although both are committed: one of them \
-         was restored from a backup, or two ensembles have the same name. Keep the data directory, and find out which \
-         history is right"
+         was recovered or put back from a copy, or two ensembles have the same name. Keep the data directory, and find \
+         out which history is right"
     )]
     Contradicted(Zxid),
     /// Two standalone servers with data were configured as one ensemble.
@@ -101,7 +102,24 @@ pub enum Failure {
          majority of the servers has a history from another founding. The data is unchanged"
     )]
     OtherFounding,
-    #[error("the state in memory is damaged, and is loaded again from the data directory: check this host's memory")]
+    #[error(
+        "this server was recovered at zxid {recovered_at}, but a majority of the servers goes on with the data from \
+         before. The data of this server is unchanged"
+    )]
+    Overruled { recovered_at: Zxid },
+    #[error(
+        "a majority of the servers has data that was recovered at zxid {recovered_at}, and so is from another founding. \
+         This server has the data from before, which is unchanged; {}",
+        describe_unrecovered(*recovered_at, *last)
+    )]
+    Superseded {
+        recovered_at: Zxid,
+        /// The end of this server's log.
+        last: Zxid,
+    },
+    #[error(
+        "the state in memory is damaged, so the server will load it from the data directory: check this host's memory"
+    )]
     Unsound,
     #[error(
         "a majority of the servers has another state after the same txns, so this server sets its data aside and \

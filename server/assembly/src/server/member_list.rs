@@ -7,14 +7,14 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::{fs, io};
 
-use quorate_storage::replace_record;
+use quorate_storage::{layout, replace_record};
 use quorate_types::{Member, MemberRole, Members, ServerId, Zxid};
 use serde::{Deserialize, Serialize};
 
 use crate::config::recover_command;
 
 /// Name of the record in the data directory.
-const FILE: &str = "member-list.toml";
+const FILE: &str = layout::MEMBER_LIST;
 
 /// Content of the record.
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -13,7 +13,7 @@
 //! Neither the directory nor the configuration shows whether the other members are gone for good. So an operator
 //! decides that, with `quorate recover`.
 
-use quorate_runtime::durable::{RecoverError, Recovered};
+use quorate_runtime::durable::{RecoverError, Recovered, assignment_marker};
 use quorate_storage::{Completeness, Options, RealDisk, Storage};
 use quorate_types::{Epoch, ServerId, Zxid};
 use quorate_zab::Configs;
@@ -89,8 +89,7 @@ impl Ownership {
                     data_dir = %path, %server, %cluster,
                     "assigning the data of a standalone server to a member of an ensemble"
                 );
-                let marker = [&[server.0][..], &Configs::new([server]).encode()].concat();
-                Storage::reassign(disk, options, cluster, server, &marker)?;
+                Storage::reassign(disk, options, cluster, server, &assignment_marker(server))?;
                 tracing::warn!(
                     data_dir = %path,
                     %server,

@@ -7,7 +7,8 @@ use quorate_net::address::join;
 use quorate_net::connections::descriptors::Descriptors;
 use quorate_net::connections::listener_set::ListenerSet;
 use quorate_peers::relocation::{Listeners, Relocation};
-use quorate_peers::{Identity, NameCheck, PeerTlsFiles, Peers, server_lines};
+use quorate_peers::tls::Tls;
+use quorate_peers::{Identity, NameCheck, Peers, server_lines};
 use quorate_replica::Replica;
 use quorate_runtime::handles::Handles;
 use quorate_storage::{RealDisk, SnapshotDir};
@@ -26,13 +27,14 @@ pub(super) struct Socket<'a> {
     ensemble: &'a Ensemble,
     /// A failure is handled after the recovery, because the recovered configuration may have another address.
     bound: Result<TcpSocket, StartError>,
+    tls: Option<Tls>,
 }
 
 impl Socket<'_> {
     /// Returns `None` for a standalone server.
-    pub(super) async fn bind(config: &Config) -> Option<Socket<'_>> {
+    pub(super) async fn bind(config: &Config, tls: Option<Tls>) -> Option<Socket<'_>> {
         let ensemble = config.ensemble.as_ref()?;
-        Some(Socket { ensemble, bound: ports::bind(API, ensemble.peer, config.bind_retries).await })
+        Some(Socket { ensemble, bound: ports::bind(API, ensemble.peer, config.bind_retries).await, tls })
     }
 
     /// Returns the transport, and the address at which it listens.
@@ -49,12 +51,12 @@ impl Socket<'_> {
         let socket = self.bound.or_else(|error| peer_address::bind_member_address(replica, server, error))?;
         let config = quorate_peers::Config {
             connections_max: descriptors.peers,
+            tls: self.tls,
             ..transport_config(config, self.ensemble, replica, tasks)
         };
         let (listener, address) = ports::listen(API, peer, socket)?;
         let peers =
             Peers::start(config, Identity { cluster, server }, listener, snapshots.clone(), Arc::new(inbox.clone()));
-        let peers = peers.map_err(StartError::PeerTls)?;
         peers.file_status().into_iter().for_each(|status| metrics.files.add("peer", status));
         let members = members.iter().map(|(_, member)| member.address.peer.clone()).collect();
         tasks.spawn_until_stop(peer_address::report_loopback(address, members, Arc::clone(published)));
@@ -69,7 +71,6 @@ fn transport_config(config: &Config, ensemble: &Ensemble, replica: &Replica, tas
     let (last_addresses, last_features, recording) = recorded_addresses::follow(config.data_dir.clone());
     tasks.spawn_until_stop(recording);
     quorate_peers::Config {
-        tls: ensemble.tls.clone(),
         recorded_addresses: recorded_addresses::update(&config.data_dir, &addresses, replica.members().into_keys()),
         last_addresses,
         last_features,
@@ -99,15 +100,16 @@ pub(super) fn relocation(config: &Config, grpc: ListenerSet, zookeeper: Option<L
     Some(Relocation::new(&settings, Listeners::Movable(grpc), http, zookeeper))
 }
 
-pub(super) fn check_certificates(config: &Config) -> Result<(), StartError> {
+pub(super) fn load_certificates(config: &Config) -> Result<Option<Tls>, StartError> {
     let files = config.ensemble.as_ref().and_then(|ensemble| ensemble.tls.as_ref());
-    files.map_or(Ok(()), PeerTlsFiles::check).map_err(StartError::PeerTls)?;
-    check_authorities(config)
+    let tls = files.map(Tls::load).transpose().map_err(StartError::PeerTls)?;
+    check_authorities(config)?;
+    Ok(tls)
 }
 
 /// With an auth file, clients must not be able to join the ensemble as servers. So servers have to check the host names
 /// in each other's certificates, or the certificates of clients must have another authority.
-pub(super) fn check_authorities(config: &Config) -> Result<(), StartError> {
+fn check_authorities(config: &Config) -> Result<(), StartError> {
     let Some(servers) = config.ensemble.as_ref().and_then(|ensemble| ensemble.tls.as_ref()) else { return Ok(()) };
     if config.auth.is_none() || servers.name_check != NameCheck::Off {
         return Ok(());

@@ -11,14 +11,14 @@ use std::{fs, io};
 
 use quorate_peers::{LastAddresses, LastFeatures};
 use quorate_proto::peer::v1::MemberAddress;
-use quorate_storage::replace_record;
+use quorate_storage::{layout, replace_record};
 use quorate_types::{Features, FoundingId, ServerId};
 use quorate_zab::RememberedFeatures;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 /// Name of the record in the data directory.
-const FILE: &str = "peer-addresses.toml";
+const FILE: &str = layout::PEER_ADDRESSES;
 
 /// The key of the remembered features. It is among the addresses because earlier releases write those anew at each
 /// start. So a return to such a release erases the features: the other members may have gone back, too.

@@ -35,8 +35,7 @@ pub(super) struct Running {
 }
 
 impl Sockets {
-    pub(super) async fn bind(config: &Config) -> Result<Sockets, StartError> {
-        check_takeover_certificates(config)?;
+    pub(super) async fn bind(config: &Config, tls: Option<Acceptor>) -> Result<Sockets, StartError> {
         let bind = async |api, address: Option<SocketAddr>| match address {
             Some(address) => Ok(Some((address, ports::bind(api, address, config.bind_retries).await?))),
             None => Ok::<_, StartError>(None),
@@ -45,7 +44,7 @@ impl Sockets {
         Ok(Sockets {
             plain: bind(PLAIN, config.zookeeper.plain_address).await?,
             encrypted: bind(ENCRYPTED, encrypted.map(|encrypted| encrypted.address)).await?,
-            tls: encrypted.map(load_acceptor).transpose()?,
+            tls,
         })
     }
 
@@ -80,14 +79,11 @@ impl Sockets {
     }
 }
 
-/// Checks the certificates for clients, and those for following ZooKeeper.
-pub(super) fn check_certificates(config: &Config) -> Result<(), StartError> {
-    config.zookeeper.encrypted.as_ref().map(load_acceptor).transpose()?;
-    check_takeover_certificates(config)
-}
-
-fn check_takeover_certificates(config: &Config) -> Result<(), StartError> {
-    config.takeover.tls.as_ref().map_or(Ok(()), PeerTlsFiles::check).map_err(StartError::TakeoverTls)
+/// Loads the certificates for clients, and checks those for following ZooKeeper.
+pub(super) fn load_certificates(config: &Config) -> Result<Option<Acceptor>, StartError> {
+    let acceptor = config.zookeeper.encrypted.as_ref().map(load_acceptor).transpose()?;
+    config.takeover.tls.as_ref().map_or(Ok(()), PeerTlsFiles::check).map_err(StartError::TakeoverTls)?;
+    Ok(acceptor)
 }
 
 fn load_acceptor(encrypted: &EncryptedAddress) -> Result<Acceptor, StartError> {

@@ -4,8 +4,10 @@ use bytes::Bytes;
 use prost::Message as _;
 use quorate_proto::peer::v1;
 use quorate_types::codec::Reader;
-use quorate_types::{Epoch, FoundingId, Frame, LogPosition, Role, ServerId, Zxid};
-use quorate_zab::{Digest, Members, Message, Notification, Plan, Refusal, Vote, VotingStatus};
+use quorate_types::{Epoch, FoundingId, Frame, LogPosition, Role, ServerId, TimelineId, Zxid};
+use quorate_zab::{
+    Ancestor, Digest, Lineage, Members, Message, Notification, Plan, Provenance, Refusal, Vote, VotingStatus,
+};
 
 use super::DecodeError;
 use v1::session_request::Body as Request;
@@ -18,7 +20,7 @@ pub(crate) fn message_from_learner(bytes: Bytes) -> Result<Message, DecodeError>
             accepted_epoch: epoch(info.accepted_epoch)?,
             config_version: Zxid(info.config_version),
             voting_status: voting_status(info.standing)?,
-            founding_id: info.founding_id.map(FoundingId),
+            provenance: provenance(info.founding_id, info.provenance),
         },
         Some(Request::AckEpoch(ack)) => Message::AckEpoch {
             epoch: epoch(ack.epoch)?,
@@ -108,7 +110,7 @@ pub(crate) fn notification(wire: v1::Notification) -> Result<Notification, Decod
         members,
         is_blank: wire.is_blank,
         is_answer: wire.is_answer,
-        founding_id: wire.founding_id.map(FoundingId),
+        provenance: provenance(wire.founding_id, wire.provenance),
         may_vote: wire.may_vote,
         unreachable: wire.unreachable_ids.into_iter().filter_map(super::server_id).collect(),
     })
@@ -179,4 +181,21 @@ fn plan(plan: i32) -> Result<Plan, DecodeError> {
 
 fn server(id: u32) -> Result<ServerId, DecodeError> {
     super::server_id(id).ok_or(DecodeError::Invalid("server id"))
+}
+
+fn provenance(founding_id: Option<u64>, wire: Option<v1::Provenance>) -> Box<Provenance> {
+    let knows_recoveries = wire.is_some();
+    let wire = wire.unwrap_or_default();
+    let ancestor = |wire: v1::Ancestor| Ancestor {
+        founding_id: wire.founding_id.map(FoundingId),
+        timeline: wire.timeline_id.map(TimelineId),
+        zxid: Zxid(wire.zxid),
+    };
+    let lineage = Lineage {
+        founding_id: founding_id.map(FoundingId),
+        ancestors: wire.ancestors.into_iter().map(ancestor).collect(),
+        overruled: wire.overruled_ids.into_iter().map(FoundingId).collect(),
+    };
+    let timelines = wire.timeline_ids.into_iter().map(TimelineId).collect();
+    Box::new(Provenance { lineage, timelines, knows_recoveries })
 }

@@ -6,8 +6,11 @@ use proptest::option;
 use proptest::prelude::*;
 use prost::Message as _;
 use quorate_proto::peer::v1;
-use quorate_types::{Epoch, FoundingId, Frame, FrameKind, LogPosition, Role, ServerId, Zxid};
-use quorate_zab::{Digest, Member, MemberRole, Members, Message, Notification, Plan, Refusal, Vote, VotingStatus};
+use quorate_types::{Epoch, FoundingId, Frame, FrameKind, LogPosition, Role, ServerId, TimelineId, Zxid};
+use quorate_zab::{
+    Ancestor, Digest, Lineage, Member, MemberRole, Members, Message, Notification, Plan, Provenance, Refusal, Vote,
+    VotingStatus,
+};
 
 use super::assembler::PREFIX_BYTES;
 use super::*;
@@ -53,15 +56,24 @@ fn frame() -> impl Strategy<Value = Frame> {
         .prop_map(|(kind, zxid, chain, payload)| Frame::encode(kind, zxid, chain, &payload))
 }
 
-fn founding_id() -> impl Strategy<Value = Option<FoundingId>> {
-    option::of(any::<u64>().prop_map(FoundingId))
+fn provenance() -> impl Strategy<Value = Box<Provenance>> {
+    let founding = || any::<u64>().prop_map(FoundingId);
+    let timeline = || any::<u64>().prop_map(TimelineId);
+    let ancestor = (proptest::option::of(founding()), proptest::option::of(timeline()), zxid())
+        .prop_map(|(founding_id, timeline, zxid)| Ancestor { founding_id, timeline, zxid });
+    let lists = proptest::option::of((vec(ancestor, 0..3), vec(founding(), 0..3), vec(timeline(), 0..3)));
+    (proptest::option::of(founding()), lists).prop_map(|(founding_id, lists)| {
+        let knows_recoveries = lists.is_some();
+        let (ancestors, overruled, timelines) = lists.unwrap_or_default();
+        Box::new(Provenance { lineage: Lineage { founding_id, ancestors, overruled }, timelines, knows_recoveries })
+    })
 }
 
 fn from_learner() -> impl Strategy<Value = Message> {
     prop_oneof![
-        (epoch(), zxid(), voting_status(), founding_id()).prop_map(
-            |(accepted_epoch, config_version, voting_status, founding_id)| {
-                Message::FollowerInfo { accepted_epoch, config_version, voting_status, founding_id }
+        (epoch(), zxid(), voting_status(), provenance()).prop_map(
+            |(accepted_epoch, config_version, voting_status, provenance)| {
+                Message::FollowerInfo { accepted_epoch, config_version, voting_status, provenance }
             }
         ),
         (epoch(), any::<bool>(), position(), zxid(), vec((epoch(), any::<u32>()), 0..20)).prop_map(
@@ -135,9 +147,9 @@ fn any_notification() -> impl Strategy<Value = Notification> {
     });
     let members =
         (zxid(), btree_map(server(), member, 0..8)).prop_map(|(version, servers)| Members { version, servers });
-    let flags = (any::<bool>(), any::<bool>(), any::<Option<bool>>(), vec(server(), 0..4), founding_id());
+    let flags = (any::<bool>(), any::<bool>(), any::<Option<bool>>(), vec(server(), 0..4), provenance());
     (role, any::<u64>(), option::of(vote), option::of(epoch()), members, flags).prop_map(
-        |(role, round, vote, epoch, members, (is_blank, is_answer, may_vote, unreachable, founding_id))| Notification {
+        |(role, round, vote, epoch, members, (is_blank, is_answer, may_vote, unreachable, provenance))| Notification {
             role,
             round,
             vote,
@@ -147,7 +159,7 @@ fn any_notification() -> impl Strategy<Value = Notification> {
             is_answer,
             may_vote,
             unreachable,
-            founding_id,
+            provenance,
         },
     )
 }

@@ -4,7 +4,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use prost::{encode_length_delimiter, length_delimiter_len};
 use quorate_proto::peer::v1;
 use quorate_types::{Epoch, Frame, LogPosition, Role};
-use quorate_zab::{Digest, Message, Notification, Plan, Refusal, VotingStatus};
+use quorate_zab::{Ancestor, Digest, Message, Notification, Plan, Provenance, Refusal, VotingStatus};
 
 use super::assembler::PREFIX_BYTES;
 use super::pieces::PiecesMut;
@@ -146,11 +146,12 @@ fn key(field: u32) -> usize {
 
 fn from_learner(message: &Message) -> Option<Request> {
     let body = match message {
-        Message::FollowerInfo { accepted_epoch, config_version, voting_status, founding_id } => {
+        Message::FollowerInfo { accepted_epoch, config_version, voting_status, provenance } => {
             Request::FollowerInfo(v1::FollowerInfo {
                 accepted_epoch: accepted_epoch.0,
                 config_version: config_version.0,
-                founding_id: founding_id.map(|id| id.0),
+                founding_id: provenance.lineage.founding_id.map(|id| id.0),
+                provenance: wire_provenance(provenance),
                 standing: wire_voting_status(*voting_status),
             })
         }
@@ -211,7 +212,7 @@ fn from_leader(message: &Message) -> Option<Response> {
 
 /// Encodes a notification. Both servers of a link send this message.
 pub(crate) fn wire_notification(notification: &Notification) -> v1::Notification {
-    let Notification { role, round, vote, epoch, members, is_blank, is_answer, may_vote, unreachable, founding_id } =
+    let Notification { role, round, vote, epoch, members, is_blank, is_answer, may_vote, unreachable, provenance } =
         notification;
     let role = match role {
         Role::Looking => v1::Role::Looking,
@@ -232,7 +233,8 @@ pub(crate) fn wire_notification(notification: &Notification) -> v1::Notification
         epoch: epoch.map(|epoch| epoch.0),
         members: bytes.into(),
         is_answer: *is_answer,
-        founding_id: founding_id.map(|id| id.0),
+        founding_id: provenance.lineage.founding_id.map(|id| id.0),
+        provenance: wire_provenance(provenance),
         is_blank: *is_blank,
         may_vote: *may_vote,
         unreachable_ids: unreachable.iter().map(|server| server.0.into()).collect(),
@@ -275,4 +277,17 @@ fn wire_refusal(refusal: &Refusal) -> v1::refused::Reason {
         Refusal::Removed { version } => Reason::Removed(v1::Removed { config_version: version.0 }),
         Refusal::Diverged { common } => Reason::Diverged(v1::Diverged { common_zxid: common.0 }),
     }
+}
+
+fn wire_provenance(Provenance { lineage, timelines, knows_recoveries }: &Provenance) -> Option<v1::Provenance> {
+    let ancestor = |ancestor: &Ancestor| v1::Ancestor {
+        founding_id: ancestor.founding_id.map(|id| id.0),
+        timeline_id: ancestor.timeline.map(|id| id.0),
+        zxid: ancestor.zxid.0,
+    };
+    knows_recoveries.then(|| v1::Provenance {
+        timeline_ids: timelines.iter().map(|id| id.0).collect(),
+        ancestors: lineage.ancestors.iter().map(ancestor).collect(),
+        overruled_ids: lineage.overruled.iter().map(|id| id.0).collect(),
+    })
 }

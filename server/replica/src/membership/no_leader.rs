@@ -12,12 +12,25 @@ use quorate_zab::Zab;
 /// How to begin a new ensemble. `--initialize` is necessary even with an empty directory: without this flag, a server
 /// does not count as new if it finds its previous data in a renamed directory.
 const START_NEW_ENSEMBLE: &str =
-    "start all servers once with --initialize and new data directories (keep the old ones)";
+    "stop all servers, run `quorate set-aside DATA_DIR` on each host, start them once with --initialize";
 
 pub(crate) fn no_leader(zab: &Zab, addresses: &BTreeMap<ServerId, String>) -> Error {
     let members = zab.ensemble().members;
     let founders = zab.awaited_founders().unwrap_or_default();
-    let detail = if founders.is_empty() {
+    let foreign = zab.foreign_members();
+    let detail = if let Some(recovered) = zab.defers_to() {
+        format!(
+            "server {} was recovered, and this server has the data from before: it waits until an operator has chosen \
+             one of the two, see `quorate status`",
+            recovered.server
+        )
+    } else if !foreign.is_empty() {
+        // The other advice compares zxids, which mean nothing between two foundings.
+        let foreign = describe_servers(&foreign, addresses);
+        format!(
+            "this server has no leader, and its data is from another founding than that of {foreign}: see `quorate status`"
+        )
+    } else if founders.is_empty() {
         describe_lost_data(&members).unwrap_or_else(|| describe_unreachable(&members, addresses))
     } else {
         let missing = describe_servers(&founders, addresses);
@@ -69,7 +82,8 @@ fn describe_lost_data(members: &[MemberStatus]) -> Option<String> {
         ([], []) => format!("{START_NEW_ENSEMBLE}, and `quorate restore` an earlier backup"),
         ([], [one]) => format!("stop all servers, and `quorate recover` the data directory of server {}", one.server),
         ([], _) => format!(
-            "stop all servers, and `quorate recover` the data directory with the highest zxid, of servers {}",
+            "stop all servers, and `quorate recover` the data directory with the right founding and the highest zxid, \
+             of servers {}",
             join_ids(&survivors)
         ),
     };
@@ -118,7 +132,7 @@ mod tests {
         assert!(text.ends_with(&format!("servers 1 and 3 may lack data: {recovery}")), "{text}");
         members.push(voter(4, false));
         let text = describe_lost_data(&members).unwrap();
-        assert!(text.ends_with("with the highest zxid, of servers 2 and 4"), "{text}");
+        assert!(text.ends_with("the right founding and the highest zxid, of servers 2 and 4"), "{text}");
         members.pop();
         members[1].state = MemberState::Unreachable;
         assert!(describe_lost_data(&members).unwrap().ends_with(": start server 2"));
@@ -137,9 +151,8 @@ mod tests {
     #[test]
     fn earlier_backup_is_needed_if_all_voters_have_lost_their_data() {
         let text = describe_lost_data(&[voter(1, true), voter(2, true), voter(3, true)]).unwrap();
-        assert!(text.contains("servers 1, 2 and 3 may lack data: start all servers once"), "{text}");
-        let recovery =
-            "with --initialize and new data directories (keep the old ones), and `quorate restore` an earlier backup";
+        assert!(text.contains("servers 1, 2 and 3 may lack data: stop all servers, run `quorate set-aside"), "{text}");
+        let recovery = "with --initialize, and `quorate restore` an earlier backup";
         assert!(text.ends_with(recovery), "{text}");
     }
 }

@@ -48,6 +48,16 @@ impl Repair {
         !self.has_suspect && self.damage.is_none()
     }
 
+    /// Whether there is damage that no new snapshot has replaced yet.
+    pub(super) fn is_pending(&self) -> bool {
+        self.damage.is_some() || self.damaged_to.is_some()
+    }
+
+    /// Whether the last snapshot has failed, and the next attempt at a repair has to wait.
+    pub(super) fn is_paused(&self, now_ms: u64) -> bool {
+        now_ms < self.retry_at_ms
+    }
+
     /// The damage for which a snapshot has to begin now.
     pub(super) fn due(&mut self, cx: &Context) -> Option<Damage> {
         // The record may have been truncated.

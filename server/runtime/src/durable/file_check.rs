@@ -168,7 +168,7 @@ impl<D: Disk> FileCheck<D> {
 pub(super) fn report_log_damage(segments: &Mutex<Segments>, error: &LogError) -> bool {
     let is_new = segments.lock().condemn(error);
     if is_new {
-        tracing::error!(%error, "log damaged: a new snapshot replaces it. Check the disk");
+        tracing::error!(%error, "log damaged: a new snapshot has to replace it. Check the disk");
     }
     is_new
 }
@@ -180,7 +180,7 @@ fn reread_snapshot<D: Disk>(zxid: Zxid, snapshots: &mut Snapshots<D>) -> Option<
         // A purge or an operator has made room.
         SnapshotError::NotFound(_) if snapshots.list().any(|info| info.position.zxid > zxid) => None,
         error => snapshots.condemn(zxid).then(|| {
-            tracing::error!(%error, "snapshot damaged or missing: a new one is written. Check the disk");
+            tracing::error!(%error, "snapshot damaged or missing: a new one has to replace it. Check the disk");
             Damage::Snapshot
         }),
     }

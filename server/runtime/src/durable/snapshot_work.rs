@@ -2,8 +2,8 @@
 
 use quorate_replica::{DiskInput, LoadedState, SnapshotOp};
 use quorate_storage::{
-    Corruption, Disk, SnapshotDir, SnapshotError, SnapshotFooter, SnapshotHeader, SnapshotInfo, SnapshotReader,
-    SnapshotWriter, Snapshots, layout,
+    BackupWriter, Corruption, Disk, SnapshotDir, SnapshotError, SnapshotFooter, SnapshotHeader, SnapshotInfo,
+    SnapshotReader, SnapshotWriter, Snapshots, layout,
 };
 use quorate_tree::SnapshotDecoder;
 use quorate_types::{ClusterId, Zxid};
@@ -19,7 +19,7 @@ pub struct SnapshotWork<D: Disk> {
     snapshots: Snapshots<D>,
     check: FileCheck<D>,
     cluster: ClusterId,
-    writer: Option<SnapshotWriter<D>>,
+    writer: Option<Writer<D>>,
     /// Disk space is short, so snapshots are written without pauses, and only the newest one is kept.
     is_urgent: bool,
     /// See [`SnapshotOp::Hurry`].
@@ -30,6 +30,11 @@ pub struct SnapshotWork<D: Disk> {
     loading: Option<(SnapshotReader<D::File>, SnapshotDecoder)>,
     /// For the hash tables of a loaded state.
     hash_seed: u64,
+}
+
+enum Writer<D: Disk> {
+    Snapshot(SnapshotWriter<D>),
+    Backup(BackupWriter<D>),
 }
 
 impl<D: Disk> SnapshotWork<D> {
@@ -76,6 +81,10 @@ impl<D: Disk> SnapshotWork<D> {
             tracing::warn!(%error, "cannot remove older snapshots; trying again after the next one");
             None
         })
+    }
+
+    fn header(&self, SnapshotBase { position, epochs, configs }: SnapshotBase) -> SnapshotHeader {
+        SnapshotHeader { cluster_id: self.cluster, position, epochs, config: configs }
     }
 
     /// Loads the next part of the snapshot from the leader.
@@ -131,25 +140,42 @@ impl<D: Disk> SnapshotWork<D> {
         is_wanted: impl Fn() -> bool,
     ) -> Result<Option<DiskInput>, SnapshotError> {
         match op {
-            SnapshotOp::Begin { base: SnapshotBase { position, epochs, configs }, is_urgent } => {
+            SnapshotOp::Begin { base, is_urgent } => {
                 (self.writer, self.is_urgent, self.is_hurried) = (None, is_urgent, false);
-                let header = SnapshotHeader { cluster_id: self.cluster, position, epochs, config: configs };
-                self.writer = Some(self.snapshots.begin(&header)?);
+                self.writer = Some(Writer::Snapshot(self.snapshots.begin(&self.header(base))?));
+                Ok(None)
+            }
+            SnapshotOp::BeginBackup { base, bytes } => {
+                self.writer = None;
+                self.is_hurried = false;
+                self.writer = Some(Writer::Backup(BackupWriter::begin(self.dir(), &self.header(base), bytes)?));
+                Ok(None)
+            }
+            SnapshotOp::DropBackup => {
+                self.dir().drop_backup();
                 Ok(None)
             }
             SnapshotOp::Chunk(chunk) => {
-                let Some(writer) = &mut self.writer else { return Ok(None) };
-                if let Err(error) = writer.write_chunk(&chunk) {
+                let written = match &mut self.writer {
+                    Some(Writer::Snapshot(writer)) => writer.write_chunk(&chunk),
+                    Some(Writer::Backup(writer)) => writer.write_chunk(&chunk),
+                    None => return Ok(None),
+                };
+                if let Err(error) = written {
                     self.writer = None;
                     return Err(error);
                 }
                 Ok(Some(DiskInput::SnapshotReady))
             }
             SnapshotOp::Finish { digest, znodes } => {
-                let Some(writer) = self.writer.take() else { return Ok(None) };
                 let mut footer = SnapshotFooter { digest, ..SnapshotFooter::default() };
                 // The other counts are unused.
                 footer.counts[0] = znodes;
+                let writer = match self.writer.take() {
+                    Some(Writer::Snapshot(writer)) => writer,
+                    Some(Writer::Backup(writer)) => return Ok(Some(DiskInput::BackupWritten(writer.finish(&footer)?))),
+                    None => return Ok(None),
+                };
                 let Some(info) = writer.finish(&footer, is_wanted)? else { return Ok(None) };
                 let (position, file_bytes) = (info.position, info.file_bytes);
                 self.snapshots.add(info);

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use parking_lot::Mutex;
 use quorate_net::memory::PROCESS;
 use quorate_proto::v1;
-use quorate_types::{Role, Status};
+use quorate_types::{Role, ServerId, Status};
 
 use crate::handles::Handles;
 use crate::telemetry::metrics::Totals;
@@ -122,7 +122,33 @@ pub(super) fn of(handles: &Handles, history_ms: u64) -> v1::ServerFigures {
         differs_since_zxid: status.differs_since.map(|zxid| zxid.0),
         repairs: status.repairs,
         foreign_ids: status.foreign_members.iter().map(|server| server.0.into()).collect(),
+        founding_id: status.founding_id.map(|id| id.0),
+        last_txn_ms: status.last_txn_ms,
+        recoveries: recoveries(handles.published.header().server, &status),
+        failed_joins: status.failed_joins.map(|failed| v1::FailedJoins {
+            leader_id: failed.leader.0.into(),
+            attempts: failed.attempts,
+            cause: failed.cause.to_string(),
+        }),
+        files_unrepaired: Some(status.has_unrepaired_files),
+        damaged_txn_zxid: status.damaged_record.map(|zxid| zxid.0),
     }
+}
+
+fn recoveries(me: ServerId, status: &Status) -> Vec<v1::Recovery> {
+    let as_old = status.defers_to.map(|recovered| v1::Recovery {
+        recovered_id: recovered.server.0.into(),
+        old_id: me.0.into(),
+        zxid: recovered.zxid.0,
+        old_can_wait: true,
+    });
+    let as_recovered = status.old_members.iter().map(|old| v1::Recovery {
+        recovered_id: me.0.into(),
+        old_id: old.server.0.into(),
+        zxid: old.zxid.0,
+        old_can_wait: old.can_wait,
+    });
+    as_old.into_iter().chain(as_recovered).collect()
 }
 
 /// Reads the counters, and returns them with a sample of the time `since` an earlier reading.

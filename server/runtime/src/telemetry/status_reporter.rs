@@ -25,9 +25,6 @@ pub(crate) struct StatusReporter {
     is_amnesiac: bool,
     /// Founding members that this server waits for.
     awaited: Vec<ServerId>,
-    foreign_members: Vec<ServerId>,
-    is_unsound: bool,
-    differs_since: Option<Zxid>,
     election_start: Option<Instant>,
     /// Last logged zxid of each turn whose txns are not all committed, and the end of the turn.
     uncommitted_turns: VecDeque<(Zxid, Instant)>,
@@ -56,9 +53,6 @@ impl StatusReporter {
             role_state: RoleState::default(),
             is_amnesiac: false,
             awaited: Vec::new(),
-            foreign_members: Vec::new(),
-            is_unsound: false,
-            differs_since: None,
             election_start: Some(Instant::now()),
             uncommitted_turns: VecDeque::new(),
             exceeded: BTreeSet::new(),
@@ -96,7 +90,6 @@ impl StatusReporter {
             self.awaited.clone_from(&status.awaits);
             self.log_awaited();
         }
-        self.update_wrong_data(status);
         self.update_disk(status, now);
         let turns = &mut self.uncommitted_turns;
         // Txns above the last logged zxid were truncated.
@@ -112,23 +105,6 @@ impl StatusReporter {
         {
             self.metrics.observe_commit(now.saturating_duration_since(*logged));
             turns.pop_front();
-        }
-    }
-
-    fn update_wrong_data(&mut self, status: &Status) {
-        for server in status.foreign_members.iter().filter(|server| !self.foreign_members.contains(server)) {
-            tracing::error!(
-                %server,
-                "a member has data from another founding than this server, and does not count: see `quorate status`"
-            );
-        }
-        self.foreign_members.clone_from(&status.foreign_members);
-        if !std::mem::replace(&mut self.is_unsound, status.is_unsound) && status.is_unsound {
-            tracing::error!("the state in memory does not have its digest: if no repair follows, see `quorate status`");
-        }
-        let before = std::mem::replace(&mut self.differs_since, status.differs_since);
-        if let (None, Some(zxid)) = (before, status.differs_since) {
-            tracing::error!(%zxid, "the state differs from the leader's: `quorate status` shows which one is wrong");
         }
     }
 

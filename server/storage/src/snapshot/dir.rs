@@ -1,16 +1,21 @@
 //! `SnapshotDir`: access to the snapshots for threads that do not own [`super::Snapshots`], but send a snapshot to a
 //! learner, or receive a snapshot from the leader.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use quorate_types::{ClusterId, Zxid};
 
-use super::{FileSource, SnapshotCopy, SnapshotError, SnapshotHeader, SnapshotReader, SnapshotWriter, reserve};
+use super::{
+    FileSource, SnapshotCopy, SnapshotError, SnapshotHeader, SnapshotReader, SnapshotWriter, backup_writer, reserve,
+};
 use crate::error::During;
 use crate::layout::{self, DataDir};
-use crate::{Disk, damaged};
+use crate::{Disk, DiskFile, damaged};
+
+/// The last snapshot of a [`super::BackupWriter`], with its zxid.
+type Backup<F> = Option<(Zxid, F)>;
 
 /// The directories of the current generation and of the next one. Clones share the generation.
 pub struct SnapshotDir<D: Disk> {
@@ -19,23 +24,31 @@ pub struct SnapshotDir<D: Disk> {
     /// The current generation, which [`super::Snapshots::adopt`] changes.
     generation: Arc<AtomicU64>,
     flush_bytes: u64,
+    backup: Arc<Mutex<Backup<D::File>>>,
 }
 
 impl<D: Disk> Clone for SnapshotDir<D> {
     fn clone(&self) -> Self {
-        let Self { dir, cluster_id, generation, flush_bytes } = self;
+        let Self { dir, cluster_id, generation, flush_bytes, backup } = self;
         SnapshotDir {
             dir: dir.clone(),
             cluster_id: *cluster_id,
             generation: Arc::clone(generation),
             flush_bytes: *flush_bytes,
+            backup: Arc::clone(backup),
         }
     }
 }
 
 impl<D: Disk> SnapshotDir<D> {
     pub(crate) fn new(dir: DataDir<D>, cluster_id: ClusterId, generation: u64, flush_bytes: u64) -> SnapshotDir<D> {
-        SnapshotDir { dir, cluster_id, generation: Arc::new(AtomicU64::new(generation)), flush_bytes }
+        SnapshotDir {
+            dir,
+            cluster_id,
+            generation: Arc::new(AtomicU64::new(generation)),
+            flush_bytes,
+            backup: Arc::default(),
+        }
     }
 
     pub(super) fn data_dir(&self) -> &DataDir<D> {
@@ -75,8 +88,8 @@ impl<D: Disk> SnapshotDir<D> {
         Ok(reader)
     }
 
-    /// Opens a snapshot of the current generation to copy its file. An open snapshot can be read to its end, even if it
-    /// is purged meanwhile.
+    /// Opens a snapshot for a backup: that of a [`super::BackupWriter`], or else one of the current generation. An open
+    /// snapshot can be read to its end, even if it is purged meanwhile.
     ///
     /// # Errors
     /// See [`SnapshotError`].
@@ -94,8 +107,21 @@ impl<D: Disk> SnapshotDir<D> {
         zxid: Zxid,
         change: impl FnOnce(Bytes) -> (Bytes, u128),
     ) -> Result<SnapshotCopy<D::File>, SnapshotError> {
-        let (file, path) = self.open(self.generation(), zxid)?;
+        let unnamed = self.backup().as_ref().filter(|(at, _)| *at == zxid).map(|(_, file)| file.try_clone());
+        let (file, path) = match unnamed {
+            Some(file) => (file.during("open", backup_writer::NAME)?, backup_writer::NAME.to_owned()),
+            None => self.open(self.generation(), zxid)?,
+        };
         SnapshotCopy::open(file, path, self.cluster_id, zxid, change)
+    }
+
+    pub(super) fn backup(&self) -> MutexGuard<'_, Backup<D::File>> {
+        self.backup.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Closes the snapshot of the last [`super::BackupWriter`].
+    pub fn drop_backup(&self) {
+        *self.backup() = None;
     }
 
     pub(super) fn open(&self, generation: u64, zxid: Zxid) -> Result<(D::File, String), SnapshotError> {

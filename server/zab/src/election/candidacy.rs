@@ -53,9 +53,11 @@ impl Election {
         Some(self.began_ms + answer_ms).filter(|until_ms| has_others && local.now_ms < *until_ms)
     }
 
-    /// When [`Election::stands`] may change without any input.
+    /// When this server's vote may change without any input.
     pub(super) fn candidacy_changes_ms(&self, local: &Local) -> u64 {
         let answers = local.configs.voters().filter_map(|voter| local.answer_due_ms(voter));
-        answers.chain(self.reluctant_until_ms(local)).filter(|at_ms| *at_ms > local.now_ms).min().unwrap_or(u64::MAX)
+        let start_wait = local.awaits_announcements().then(|| local.started_ms + local.config.timing.start_wait_ms);
+        let changes = answers.chain(start_wait).chain([local.thaws_at_ms]).chain(self.reluctant_until_ms(local));
+        changes.filter(|at_ms| *at_ms > local.now_ms).min().unwrap_or(u64::MAX)
     }
 }

@@ -50,7 +50,7 @@ impl Election {
         let has_quorum = |report: &LeaderReport| {
             let supports = |server| {
                 let follows = |other: &LeaderReport| other.leader == report.leader && other.epoch <= report.epoch;
-                server == local.me()
+                server == local.me() && !local.withholds_vote()
                     || self.leader_reports.get(&server).is_some_and(follows)
                     || self.votes.get(&server).is_some_and(|vote| vote.leader == report.leader)
             };
@@ -65,6 +65,9 @@ impl Election {
     /// A reachable server that leads, if this server has no other to vote for. This server may not reach the quorum that
     /// has elected it.
     fn elected_leader(&self, local: &Local) -> Option<ServerId> {
+        if local.withholds_vote() {
+            return None;
+        }
         let is_wanted = |report: &&LeaderReport| {
             self.vote.is_none_or(|vote| vote.leader == report.leader) && !local.has_failed(report.leader)
         };

@@ -1,7 +1,7 @@
 //! Phase 1 of a learner: accept the leader's epoch, and report the end of the log.
 
 use alloc::vec::Vec;
-use quorate_types::Epoch;
+use quorate_types::{Epoch, JoinFailure};
 
 use super::{Follower, Stage};
 use crate::local::Local;
@@ -19,7 +19,7 @@ impl Follower {
         out: &mut Vec<Output>,
     ) -> Option<Transition> {
         if self.stage == Stage::Dialing || self.epoch.is_some_and(|current| epoch <= current) {
-            return Some(Transition::Look);
+            return Some(self.fail(JoinFailure::Unexpected));
         }
         if epoch < local.promise.epoch {
             // This server has already promised a later epoch, so it cannot follow in this earlier one.

@@ -4,7 +4,7 @@
 //! tells the leader unasked that they arrive.
 
 use alloc::vec::Vec;
-use quorate_types::{Role, ServerId};
+use quorate_types::{JoinFailure, Role, ServerId};
 
 use super::{Follower, Stage};
 use crate::local::Local;
@@ -57,7 +57,7 @@ impl Follower {
                 true => local.links.set_given_up(self.leader, self.contact.at_ms),
                 false => local.patience.record_failed_attempt(),
             }
-            return Some(Transition::Look);
+            return Some(self.fail(JoinFailure::TimedOut));
         }
         if self.redial_at_ms.take_if(|at_ms| local.now_ms >= *at_ms).is_some() {
             out.push(Output::Peer(PeerOutput::Dial { to: self.leader }));

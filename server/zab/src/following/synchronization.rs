@@ -5,7 +5,7 @@
 //! history contains: they may have been committed because the learner had acknowledged them.
 
 use alloc::vec::Vec;
-use quorate_types::{LogPosition, Zxid};
+use quorate_types::{JoinFailure, LogPosition, Zxid};
 
 use super::{Follower, Stage};
 use crate::input::SnapshotBase;
@@ -25,7 +25,7 @@ impl Follower {
         out: &mut Vec<Output>,
     ) -> Option<Transition> {
         if self.stage != Stage::Promised {
-            return Some(Transition::Look);
+            return Some(self.fail(JoinFailure::Unexpected));
         }
         let (delivered, end) = (local.history.delivered(), local.history.last_position());
         if base.zxid < delivered {
@@ -37,7 +37,7 @@ impl Follower {
         match plan {
             Plan::Diff | Plan::Trunc => {
                 if plan == Plan::Diff && base.zxid != end.zxid || base.zxid > end.zxid {
-                    return Some(Transition::Look);
+                    return Some(self.fail(JoinFailure::Unexpected));
                 }
                 if local.history.chain_at(base.zxid) != Some(base.chain) {
                     return Some(Transition::Halt(Halt::Diverged { common: base.zxid }));
@@ -78,11 +78,12 @@ impl Follower {
     ) -> Option<Transition> {
         let epoch = self.epoch?;
         if self.stage != Stage::Synchronizing || local.durable < Zxid::new(epoch, 0) {
-            return Some(Transition::Look);
+            return Some(self.fail(JoinFailure::Unexpected));
         }
         self.stage = Stage::Broadcast;
         local.has_leader = true;
         local.patience.record_success();
+        local.join_attempts.on_progress();
         local.commit = local.commit.max(commit);
         local.deliver(out);
         if self.leader_readmits && local.voting_status == VotingStatus::Amnesiac {

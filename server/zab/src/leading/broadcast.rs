@@ -72,6 +72,7 @@ impl Leader {
             self.enter_stage(Stage::Broadcast, local);
             local.has_leader = true;
             local.patience.record_success();
+            local.join_attempts.on_progress();
             out.push(Output::Established(self.epoch));
         }
         self.finish_reconfig(local, out);
@@ -96,7 +97,7 @@ impl Leader {
             }
             let Some(learner) = self.learners.get_mut(&connection) else { break };
             let bytes_max = learner.append_bytes_max(&limits);
-            match local.history.read(sent, through, limits.append_records_max, bytes_max) {
+            match intact_records(learner.sent, through, bytes_max, local) {
                 Some(frames) => self.send_records(connection, frames, local, out),
                 None => {
                     let token = local.disk_queue.next_read_token();
@@ -154,4 +155,19 @@ impl Leader {
             self.send(connection, local, out, |epoch| Message::Commit { epoch, commit, digest });
         }
     }
+}
+
+/// The next records after `sent`, from memory. `None` if they have to be read from the log, because they are no longer
+/// in memory, or because a bit of one has flipped there: the learner would refuse that record at each attempt.
+fn intact_records(sent: LogPosition, through: Zxid, bytes_max: usize, local: &mut Local) -> Option<Vec<Frame>> {
+    let frames = local.history.read(sent.zxid, through, local.config.limits.append_records_max, bytes_max)?;
+    let mut prev = sent;
+    for frame in &frames {
+        if !frame.has_intact_header() || !frame.continues(prev.zxid, prev.chain) {
+            local.damaged_record = local.damaged_record.max(Some(frame.zxid()));
+            return None;
+        }
+        prev = LogPosition { zxid: frame.zxid(), chain: frame.chain() };
+    }
+    Some(frames)
 }

@@ -204,13 +204,15 @@ impl Leader {
 
     /// Whether a learner needs a later epoch. This is the case if the learner has already promised a later epoch, or if
     /// it is amnesiac and connected too late for the marker of the present epoch to readmit it. A history also needs one
-    /// to get the id of its founding. Returns `false` without an up-to-date quorum, because then a new epoch could fail.
+    /// to get the id of its founding, and to overrule a recovery. Returns `false` without an up-to-date quorum, because
+    /// then a new epoch could fail.
     fn needs_new_epoch(&self, local: &Local) -> bool {
         let awaits_readmission = |learner: &Learner| {
             learner.voting_status == VotingStatus::Amnesiac && learner.is_up_to_date && !learner.joined_early
         };
         let is_wanted = self.promised_by_learner.is_some_and(|epoch| epoch > self.epoch)
             || self.learners.values().any(awaits_readmission)
+            || local.has_recovery_to_overrule()
             || self.missing_founding_id(local).is_some();
         is_wanted && self.is_quorum(local, |learner| learner.is_up_to_date)
     }

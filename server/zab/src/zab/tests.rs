@@ -1,6 +1,7 @@
 //! Tests of one server, which is the only voter except in a few tests. The tests decide when a disk operation is
 //! durable.
 
+use alloc::boxed::Box;
 use std::vec;
 use std::vec::Vec;
 
@@ -125,7 +126,8 @@ fn learner_that_repeats_its_first_message_is_dropped() {
     zab.step(0, Input::Connected { connection, peer, origin, features }, &mut out);
     let (accepted_epoch, config_version, voting_status) = (Epoch(0), Zxid::ZERO, VotingStatus::Amnesiac);
     for expected in [Some(connection), None] {
-        let message = Message::FollowerInfo { accepted_epoch, config_version, voting_status, founding_id: None };
+        let message =
+            Message::FollowerInfo { accepted_epoch, config_version, voting_status, provenance: Box::default() };
         zab.step(0, Input::Message { connection, message }, &mut out);
         assert_eq!(zab.connection_with(peer), expected);
     }
@@ -152,7 +154,8 @@ fn server_closes_connections_when_learner_knows_newer_configuration() {
         let (origin, features) = (Origin::Accepted, Features::NONE);
         zab.step(0, Input::Connected { connection, peer, origin, features }, &mut out);
         let (accepted_epoch, voting_status) = (Epoch(0), VotingStatus::Voter);
-        let message = Message::FollowerInfo { accepted_epoch, config_version, voting_status, founding_id: None };
+        let message =
+            Message::FollowerInfo { accepted_epoch, config_version, voting_status, provenance: Box::default() };
         zab.step(0, Input::Message { connection, message }, &mut out);
     }
     // With the vote of server 2, this server tries to lead the two learners.
@@ -168,7 +171,7 @@ fn server_closes_connections_when_learner_knows_newer_configuration() {
         is_answer: true,
         may_vote: None,
         unreachable: Vec::new(),
-        founding_id: None,
+        provenance: Box::default(),
     };
     zab.step(0, Input::Notified { from: ServerId(2), notification }, &mut out);
     assert_eq!(zab.role(), Role::Looking);

@@ -60,6 +60,7 @@ impl WorldConfig {
                 init_limit_ms: 600,
                 slow_limit_ms: 200,
                 hang_limit_ms: 1_500,
+                start_wait_ms: 40,
                 finalize_ms: 10,
                 resend_ms: 30,
                 resend_ms_max: 200,

@@ -9,7 +9,7 @@ use std::rc::Rc;
 use quorate_replica::DiskOp;
 use quorate_storage::Completeness;
 use quorate_types::{Change, Epoch, Frame, FrameKind, Members, ServerId, Status, Txn, TxnBody, TxnOp, Zxid};
-use quorate_zab::{Configs, Message, Promise};
+use quorate_zab::{Configs, Lineage, Message, Promise};
 
 use super::restores::Restores;
 use super::watching::is_readable;
@@ -161,7 +161,10 @@ impl EnsembleHistory {
                 self.final_configs.insert(version, Rc::clone(&after));
             }
             FrameKind::Marker => {
-                let expected = Configs::clone(&before).or_founding_id(after.founding_id());
+                let founding_id = before.founding_id().or(after.founding_id());
+                let overruled = after.lineage().overruled.clone();
+                let lineage = Lineage { founding_id, overruled, ..before.lineage().clone() };
+                let expected = Configs::clone(&before).with_lineage(lineage);
                 assert_eq!(expected, *after, "ConfigSafety: the marker {zxid:?} changes the members or the founding");
             }
             FrameKind::Txn => unreachable!("a txn changes no configuration"),

@@ -80,8 +80,12 @@ fn unreadable_snapshot_is_checked_and_replaced() {
     check(&mut server, 3, Some(Damage::Snapshot));
     assert_eq!(server.write_snapshot(), Some(zxid), "it is written again, although nothing has changed");
     server.step(Input::Disk(DiskInput::SnapshotFailed));
-    assert_eq!(server.take_replies(), [(3, Some(Code::Unavailable))]);
+    let ops = core::mem::take(&mut server.replica.effects_mut().snapshot);
+    assert!(matches!(ops[..], [SnapshotOp::BeginBackup { .. }, ..]), "the client gets no temporary snapshot: {ops:?}");
     server.advance(5_000);
+    // This second failure does not prolong the pause of the repair.
+    server.step(Input::Disk(DiskInput::SnapshotFailed));
+    assert_eq!(server.take_replies(), [(3, Some(Code::Unavailable))]);
     assert_eq!(server.write_snapshot(), None, "a broken disk gets a pause");
     server.advance(5_000);
     assert!(server.write_snapshot().is_some());

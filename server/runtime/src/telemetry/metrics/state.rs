@@ -22,6 +22,8 @@ pub(super) struct StateGauges {
     history: Gauge<u64, AtomicU64>,
     voters: Gauge<u64, AtomicU64>,
     foreign_members: Gauge<u64, AtomicU64>,
+    failed_joins: Gauge<u64, AtomicU64>,
+    files_unrepaired: Gauge<u64, AtomicU64>,
     unsound: Gauge<u64, AtomicU64>,
     differs: Gauge<u64, AtomicU64>,
     repairs: Counter,
@@ -71,6 +73,8 @@ impl StateGauges {
             ("history_zxid", "Oldest zxid from which a watch can resume", &gauges.history),
             ("voters", "Voters in the current configuration", &gauges.voters),
             ("foreign_members", "Members last seen with data from another founding", &gauges.foreign_members),
+            ("failed_joins", "Attempts to join the leader that have failed in a row", &gauges.failed_joins),
+            ("files_unrepaired", "Whether damaged files are not replaced yet", &gauges.files_unrepaired),
             ("state_unsound", "Whether the state in memory is damaged", &gauges.unsound),
             ("state_differs", "Whether the digest of the state is not the leader's", &gauges.differs),
             ("znodes", "Znodes", &gauges.znodes),
@@ -111,6 +115,8 @@ impl StateGauges {
         self.history.set(status.history.0);
         self.voters.set(status.voters);
         self.foreign_members.set(status.foreign_members.len() as u64);
+        self.failed_joins.set(status.failed_joins.map_or(0, |failed| failed.attempts.into()));
+        self.files_unrepaired.set(status.has_unrepaired_files.into());
         self.unsound.set(status.is_unsound.into());
         self.differs.set(status.differs_since.is_some().into());
         self.repairs.inner().store(status.repairs.into(), Ordering::Relaxed);

@@ -133,7 +133,7 @@ fn vote_for(leader: ServerId) -> Notification {
         is_answer: true,
         may_vote: None,
         unreachable: Vec::new(),
-        founding_id: None,
+        provenance: Box::default(),
     }
 }
 

@@ -145,7 +145,7 @@ fn notification_from(from: ServerId, role: Role, members: &[ServerId], is_blank:
         is_answer: true,
         may_vote: None,
         unreachable: Vec::new(),
-        founding_id: None,
+        provenance: Box::default(),
     };
     Input::Notified { from, notification }
 }

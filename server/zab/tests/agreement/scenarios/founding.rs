@@ -92,7 +92,7 @@ fn notification_from(from: ServerId, founders: &[ServerId], is_blank: bool) -> I
             is_answer: true,
             may_vote: None,
             unreachable: Vec::new(),
-            founding_id: None,
+            provenance: Box::default(),
         },
     }
 }

@@ -1,7 +1,9 @@
 //! How a history gets the id of its founding, and which servers are foreign. A leader here chooses its own server id.
 
 use quorate_types::{Epoch, Features, FoundingId, Role};
-use quorate_zab::{ConnectionId, Halt, Input, Message, Notification, Origin, Output, PeerOutput, VotingStatus};
+use quorate_zab::{
+    ConnectionId, Halt, Input, Lineage, Message, Notification, Origin, Output, PeerOutput, Provenance, VotingStatus,
+};
 
 use super::membership::reconfigure;
 use super::*;
@@ -10,6 +12,11 @@ use super::*;
 fn ids(world: &World) -> Vec<Option<u64>> {
     let running = world.servers.values().filter_map(|server| server.zab.as_ref());
     running.map(|zab| Some(zab.history().configs()?.founding_id()?.0)).collect()
+}
+
+fn founded_as(id: Option<u64>) -> Box<Provenance> {
+    let lineage = Lineage { founding_id: id.map(FoundingId), ..Lineage::default() };
+    Box::new(Provenance { lineage, ..Provenance::default() })
 }
 
 /// Three servers, of which server 2 has founded the ensemble, and server 3 leads it.
@@ -128,7 +135,7 @@ fn foreign_learner_is_refused_without_a_notification() {
             accepted_epoch: Epoch(1),
             config_version: Zxid::ZERO,
             voting_status: VotingStatus::Voter,
-            founding_id: id.map(FoundingId),
+            provenance: founded_as(id),
         };
         leader.step(now_ms, Input::Message { connection, message }, &mut out);
         assert_eq!(matches!(out[..], [Output::Peer(PeerOutput::Close { .. })]), is_refused, "{id:?}: {out:?}");
@@ -150,7 +157,7 @@ fn halts_among(world: &World, id: ServerId, others: &[ServerId]) -> bool {
             is_answer: true,
             may_vote: None,
             unreachable: Vec::new(),
-            founding_id: Some(FoundingId(77)),
+            provenance: founded_as(Some(77)),
         };
         zab.step(now_ms, Input::LinkUp(from), &mut out);
         zab.step(now_ms, Input::Notified { from, notification }, &mut out);

@@ -108,7 +108,7 @@ fn vote_of_removed_server_does_not_change_election_round() {
         is_answer: false,
         may_vote: None,
         unreachable: Vec::new(),
-        founding_id: None,
+        provenance: Box::default(),
     };
     let now_ms = world.clock(TWO);
     let answer = world.with(TWO, |zab, out| {
@@ -307,7 +307,7 @@ fn old_configuration_alone_cannot_finish_discovery() {
             is_answer: true,
             may_vote: None,
             unreachable: Vec::new(),
-            founding_id: None,
+            provenance: Box::default(),
         };
         world.step(to, Input::Notified { from, notification: forged });
     }

@@ -1,0 +1,106 @@
+//! The problems of members whose data is from different foundings: after a recovery, or with a stray disk.
+
+use quorate_client::proto::{self, Recovery, ServerFigures};
+use quorate_client::{Member, MemberState, Membership};
+
+use super::Severity::{Critical, Warning};
+use super::{ClusterProblem, Ensemble, name_servers, problem};
+use crate::time::Timestamp;
+
+const STRAY_PAGE: &str = "operating/wrong-data.md#a-disk-of-another-ensemble";
+const RECOVERY_PAGE: &str = "operating/lost-disks.md#when-old-members-return";
+
+impl Ensemble {
+    /// Two servers call each other foreign, so only the word of one that serves together with others counts.
+    pub(super) fn is_stray(&self, id: u32) -> bool {
+        let with_state = |state| self.status.members.iter().filter(move |member| member.state == state);
+        let has_learners = with_state(MemberState::Following).chain(with_state(MemberState::Observing)).count() > 0;
+        let leads_others = |id| has_learners && with_state(MemberState::Leading).any(|leader| leader.server_id == id);
+        self.figures()
+            .filter(|(witness, figures)| figures.role() != proto::Role::Leading || leads_others(*witness))
+            .any(|(_, figures)| figures.serving && figures.foreign_ids.contains(&id))
+    }
+
+    pub(super) fn of_foundings(&self) -> Vec<ClusterProblem> {
+        let members = self.status.members.iter().map(|member| member.server_id);
+        let strays = members.filter(|id| self.is_stray(*id)).map(of_stray);
+        strays.chain(self.of_recovery().or_else(|| self.of_undecided_foundings())).collect()
+    }
+
+    /// For old members that wait for the operator.
+    fn of_recovery(&self) -> Option<ClusterProblem> {
+        let is_undecided =
+            |recovery: &&Recovery| !self.is_stray(recovery.recovered_id) && !self.is_stray(recovery.old_id);
+        let undecided = || self.figures().flat_map(|(_, figures)| &figures.recoveries).filter(is_undecided);
+        let zxid = undecided().map(|recovery| recovery.zxid).min()?;
+        let recovered = name_servers(undecided().map(|recovery| recovery.recovered_id));
+        let old = name_servers(undecided().map(|recovery| recovery.old_id));
+        let end_of_log = |recovery: &Recovery| Some(self.figures_of(recovery.old_id)?.storage?.logged_zxid);
+        let ends: Option<Vec<u64>> = undecided().map(end_of_log).collect();
+        let loss = match ends.and_then(|ends| ends.into_iter().max()) {
+            Some(last) if last <= zxid => "none of their writes".to_owned(),
+            Some(last) => format!("their txns after {zxid:#x} up to {last:#x}"),
+            None => format!("their txns after {zxid:#x}, if they have any"),
+        };
+        let state = match undecided().all(|recovery| recovery.old_can_wait) {
+            true => "the old members wait for your choice",
+            false => "old members of an earlier release would undo that with a majority: start no further one of them",
+        };
+        let text = format!(
+            "the data of {recovered} was recovered at zxid {zxid:#x}, and {state}. To keep the recovered data, \
+             set the data of {old} aside, which drops {loss}. To keep the old data, set the data of \
+             {recovered} aside, which drops all writes since the recovery. For either, stop the server, run \
+             `quorate set-aside DATA_DIR` on its host, and start it again"
+        );
+        Some(problem(Critical, None, RECOVERY_PAGE, text))
+    }
+
+    /// For foundings of which none has a majority.
+    fn of_undecided_foundings(&self) -> Option<ClusterProblem> {
+        let (id, other) = self.figures().filter(|(id, _)| !self.is_stray(*id)).find_map(|(id, figures)| {
+            let other = figures.foreign_ids.iter().find(|other| !self.is_stray(**other))?;
+            Some((id, *other))
+        })?;
+        let disks: Vec<String> = self.figures().filter_map(|(id, figures)| describe_disk(id, figures)).collect();
+        let disks = if disks.is_empty() { String::new() } else { format!(" ({})", disks.join("; ")) };
+        let is_absent = |member: &&Member| {
+            let is_undecided = ![id, other].contains(&member.server_id);
+            is_undecided && member.state == MemberState::Unreachable && member.membership != Some(Membership::Observer)
+        };
+        let absent: Vec<u32> = self.status.members.iter().filter(is_absent).map(|member| member.server_id).collect();
+        let remedy = match absent.is_empty() {
+            false => format!(
+                "keep all data directories, and start {}, so that a majority decides. If a disk is lost, start its \
+                 server with an empty one, and ask again",
+                name_servers(absent.into_iter())
+            ),
+            true => "if that lasts, no founding has a majority. Find out which one is yours, and stop all servers. Run \
+                     `quorate recover DATA_DIR` for the highest zxid of that founding, and `quorate set-aside DATA_DIR` \
+                     on the other hosts, and start all servers. Writes that only a lost disk had are lost"
+                .to_owned(),
+        };
+        let text = format!(
+            "servers {id} and {other} have data from different foundings of an ensemble with this name{disks}: {remedy}"
+        );
+        Some(problem(Critical, None, STRAY_PAGE, text))
+    }
+}
+
+fn of_stray(id: u32) -> ClusterProblem {
+    let text = format!(
+        "server {id} has data from another founding of an ensemble with this name, and does not count: start it with its \
+         right disk. Or drop the writes that only this data has: stop the server, run `quorate set-aside DATA_DIR` on \
+         its host, and start it again"
+    );
+    problem(Warning, id, STRAY_PAGE, text)
+}
+
+/// `None` for a server without data, or of an earlier release.
+fn describe_disk(id: u32, figures: &ServerFigures) -> Option<String> {
+    if figures.last_txn_ms == 0 {
+        return None;
+    }
+    let founding = figures.founding_id.map_or("unknown".to_owned(), |founding| format!("{founding:#x}"));
+    let zxid = figures.storage?.logged_zxid;
+    Some(format!("server {id}: founding {founding}, zxid {zxid:#x}, written {}", Timestamp(figures.last_txn_ms)))
+}
