@@ -1,6 +1,7 @@
 //! Tests of real server processes and of the command line. Acknowledged writes, sessions and watches must survive
 //! killed servers, failing and full disks, invalid input, and slow or hostile clients.
 
+mod advice;
 pub(crate) mod auth_files;
 mod bad_input;
 mod certificates;

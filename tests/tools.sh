@@ -42,6 +42,7 @@ declare -A tests_that_need=(
     [namespaces]='^compat::kerberos|^cluster::manual::|::(full_disk|small_volumes|libraries|namespaces)::|_a_pod_|when_the_disk_fills'
 )
 tests_that_need[namespaces]+='|::(slow_links|partial_partitions|vanished_hosts)::|trouble::full_disk|_on_hosts_|process_1'
+tests_that_need[namespaces]+='|::(recovery|recoveries|stray_disks)::'
 
 probe() {
     case "$1" in

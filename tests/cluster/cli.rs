@@ -54,6 +54,7 @@ const COMMANDS: &[&str] = &[
     "whoami",
     "token",
     "recover",
+    "set-aside",
     "tenant",
     "multi",
     "getEphemerals",

@@ -13,6 +13,7 @@ mod new_ensemble;
 mod one_holder;
 mod partial_partitions;
 mod partitions;
+mod recoveries;
 mod restore;
 mod sessions;
 mod slow_disks;
@@ -48,7 +49,7 @@ pub(super) fn client(ensemble: &Ensemble, servers: &[u8]) -> Client {
     ensemble.client(servers).request_timeout(WAIT_MAX).build()
 }
 
-fn client_of(server: &Server) -> Client {
+pub(super) fn client_of(server: &Server) -> Client {
     Client::builder().addresses([server.address("grpc")]).request_timeout(WAIT_MAX).build()
 }
 
@@ -83,7 +84,7 @@ async fn drop_follower(ensemble: &Ensemble, leader: u8, follower: u8) {
 }
 
 /// Takes more snapshots than a server keeps, so that it purges the log before them.
-async fn purge_log(client: &Client) {
+pub(super) async fn purge_log(client: &Client) {
     for _ in 0..4 {
         client.set("/purged", "").upsert().await.unwrap();
         drop(client.snapshot().await.unwrap());

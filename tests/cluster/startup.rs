@@ -1,6 +1,7 @@
 //! Server starts that could lose data or fail: a standalone server becomes a member of an ensemble, a server id is
 //! wrong, founders are missing, an address is in use, the data directory was renamed, or a signal arrives.
 
+use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, read_to_string};
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
@@ -8,7 +9,7 @@ use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use quorate_tests::harness::{
-    Faults, FileKinds, RestClient, Server, ServerOptions, free_address, quorate_command, send_signal, wait,
+    Faults, FileKinds, RestClient, Server, ServerOptions, SmallDisk, free_address, quorate_command, send_signal, wait,
     wait_for_exit,
 };
 use serde_json::Value;
@@ -18,6 +19,8 @@ use super::http_session::HttpSession;
 
 /// The configuration of three servers of one ensemble, each with its own data directory.
 pub(super) struct Configuration {
+    /// The data directories that are mount points, by their names.
+    volumes: BTreeMap<&'static str, SmallDisk>,
     home: TempDir,
     addresses: [String; 3],
 }
@@ -25,11 +28,34 @@ pub(super) struct Configuration {
 impl Configuration {
     pub(super) fn new() -> Configuration {
         let addresses = [(); 3].map(|()| free_address().to_string());
-        Configuration { home: tempfile::tempdir().unwrap(), addresses }
+        Configuration { volumes: BTreeMap::new(), home: tempfile::tempdir().unwrap(), addresses }
+    }
+
+    /// The data directories `1`, `2` and `3` are mount points, as in production.
+    pub(super) fn on_mount_points() -> Configuration {
+        let mut configuration = Configuration::new();
+        for name in ["1", "2", "3"] {
+            let dir = configuration.data_dir(name);
+            std::fs::create_dir(&dir).unwrap();
+            configuration.volumes.insert(name, SmallDisk::mount_on(&dir, 64 << 20));
+        }
+        configuration
     }
 
     pub(super) fn data_dir(&self, name: &str) -> PathBuf {
-        self.home.path().join(name)
+        self.volumes.get(name).map_or_else(|| self.home.path().join(name), |volume| volume.path().to_owned())
+    }
+
+    /// Starts server `id` with its data in the directory of that name.
+    pub(super) fn start(&self, id: usize) -> Server {
+        self.start_member(id, &id.to_string(), &[])
+    }
+
+    /// The output of server `id`, which must end by itself with the data in the directory `name`.
+    pub(super) fn refusal(&self, id: usize, name: &str) -> String {
+        let options = self.options(id, name, &[]);
+        let arguments: Vec<&str> = options.arguments.iter().map(String::as_str).collect();
+        String::from_utf8(run_failing_server(&self.data_dir(name), &arguments).stderr).unwrap()
     }
 
     /// Starts server `id` with its data in the directory `name`.
@@ -154,7 +180,7 @@ async fn servers_with_different_data_do_not_form_an_ensemble() {
     let arguments: Vec<&str> = options.arguments.iter().map(String::as_str).collect();
     let refused = run_failing_server(&configuration.data_dir("two"), &arguments);
     let error = String::from_utf8_lossy(&refused.stderr);
-    let command = format!("`mv {0} {0}.old`", configuration.data_dir("two").display());
+    let command = format!("`quorate set-aside {}`", configuration.data_dir("two").display());
     assert!(error.contains("server 1") && error.contains("server 2") && error.contains(&command), "{error}");
     // `zkServer.sh start` would report the addresses as a successful start.
     assert!(refused.stdout.is_empty(), "{refused:?}");
@@ -171,10 +197,7 @@ async fn server_id_can_change_until_the_first_write() {
     wait_for_response(&right.rest(), "/readyz", |status, _| status == 200).await;
     put(&right, "/a", "1").await;
     [right, second, third].iter_mut().for_each(Server::stop);
-    let options = configuration.options(3, "data", &[]);
-    let arguments: Vec<&str> = options.arguments.iter().map(String::as_str).collect();
-    let refused = run_failing_server(&configuration.data_dir("data"), &arguments);
-    let error = String::from_utf8_lossy(&refused.stderr);
+    let error = configuration.refusal(3, "data");
     assert!(error.contains("belongs to server 1") && error.contains("server 3"), "{error}");
 }
 

@@ -4,7 +4,7 @@ use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
-/// The mount point in the mount namespace of the child process.
+/// The usual mount point in the mount namespace of the child process.
 const MOUNT_POINT: &str = "/mnt";
 
 /// A file system in memory.
@@ -23,15 +23,22 @@ impl SmallDisk {
     /// If this process has no permission to mount.
     #[must_use]
     pub fn mount(bytes: u64) -> SmallDisk {
+        SmallDisk::mount_on(Path::new(MOUNT_POINT), bytes)
+    }
+
+    /// As [`SmallDisk::mount`], on a directory of the test: a server writes a file beside the mount point of its data.
+    #[must_use]
+    pub fn mount_on(dir: &Path, bytes: u64) -> SmallDisk {
         // Some containers forbid user namespaces, but allow root to mount.
         let variants: [&[&str]; 2] = [&["--map-root-user", "--mount"], &["--mount"]];
-        let disk = variants.iter().find_map(|flags| SmallDisk::try_mount(flags, bytes));
+        let disk = variants.iter().find_map(|flags| SmallDisk::try_mount(flags, dir, bytes));
         disk.expect("this test needs user namespaces, or the permission to mount a file system")
     }
 
     /// Returns `None` if these flags of `unshare` are not sufficient.
-    fn try_mount(flags: &[&str], bytes: u64) -> Option<SmallDisk> {
-        let script = format!("mount -t tmpfs -o size={bytes} tmpfs {MOUNT_POINT} && echo mounted && exec cat");
+    fn try_mount(flags: &[&str], dir: &Path, bytes: u64) -> Option<SmallDisk> {
+        let dir = dir.display();
+        let script = format!("mount -t tmpfs -o size={bytes} tmpfs '{dir}' && echo mounted && exec cat");
         let mut holder = Command::new("unshare")
             .args(flags)
             .args(["sh", "-c", &script])
@@ -42,7 +49,7 @@ impl SmallDisk {
         let mut line = String::new();
         let mut stdout = BufReader::new(holder.stdout.take().expect("stdout is a pipe"));
         stdout.read_line(&mut line).expect("the output of `unshare` can be read");
-        let path = PathBuf::from(format!("/proc/{}/root{MOUNT_POINT}", holder.id()));
+        let path = PathBuf::from(format!("/proc/{}/root{dir}", holder.id()));
         let disk = SmallDisk { holder, path };
         (line == "mounted\n").then_some(disk)
     }

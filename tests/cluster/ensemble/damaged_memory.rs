@@ -13,6 +13,7 @@ use quorate_tests::harness::{
 use serde_json::Value;
 
 use super::{client, client_of, read, wait_for_problem};
+use crate::cluster::auth_files::AuthFiles;
 
 const VALUE: &str = "a value that is easy to find in memory";
 
@@ -79,6 +80,42 @@ async fn single_server_repairs_itself() {
         check(&[&server], &server, overwrite).await;
         server.stop();
     }
+}
+
+#[tokio::test]
+async fn repair_keeps_the_auth_file_from_before_a_typo() {
+    let files = AuthFiles::create();
+    let server = files.start_server();
+    let token = files.mint("--subject operator --scope super");
+    let client = Client::builder().addresses([server.address("grpc")]).request_timeout(WAIT_MAX).token(token).build();
+    client.create("/key", VALUE).await.unwrap();
+    let auth_file = files.dir().join("auth.toml");
+    let content = std::fs::read_to_string(&auth_file).unwrap();
+    std::fs::write(&auth_file, "[typo").unwrap();
+    flip_bit(&[server.pid()], VALUE);
+    server.wait_for_log("will load it from the data directory").await;
+    wait::until("the right value", async || read(&client, "/key").await.is_ok_and(|value| value == VALUE)).await;
+    // The server still follows the file.
+    std::fs::write(&auth_file, content.replace(", \"super\"", "")).unwrap();
+    wait::until("the loss of a scope", async || read(&client, "/key").await.is_err()).await;
+}
+
+#[tokio::test]
+async fn leader_sends_a_damaged_txn_from_its_log() {
+    let mut ensemble = Ensemble::start();
+    ensemble.wait_until_serving(&[1, 2, 3]).await;
+    let leader = ensemble.leader().await;
+    let absent = ensemble.others(leader)[0];
+    ensemble.stop(absent);
+    let writer = client(&ensemble, &[leader]);
+    writer.create("/key", VALUE).await.unwrap();
+    // The value is then neither in the tree nor in the last page of the log.
+    writer.set("/key", "x".repeat(10_000)).await.unwrap();
+    flip_bit(&[ensemble.server(leader).pid()], VALUE);
+    ensemble.restart(absent);
+    ensemble.wait_until_converged().await;
+    ensemble.server(leader).wait_for_log("a txn in memory is damaged").await;
+    wait_for_problem(ensemble.server(absent), "damaged in its memory, and sends it from its log").await;
 }
 
 #[tokio::test]
