@@ -2,7 +2,9 @@
 
 use std::cell::Cell;
 use std::collections::HashMap;
+use std::future::poll_fn;
 use std::net::SocketAddr;
+use std::task::Poll;
 
 use parking_lot::Mutex;
 use quorate_net::tls::rotating::FileList;
@@ -111,6 +113,36 @@ async fn keys_are_found_by_discovery() {
         assert!(matches!(authenticator.verify(&unknown, &budget).await, Err(TokenError::Invalid(_))));
         assert_eq!(server.request_count(), 4);
     }
+}
+
+#[tokio::test]
+async fn endpoints_for_signing_in_outlast_a_change_of_the_auth_file() {
+    let server = KeyServer::start().await;
+    let signer = Signer::ed25519();
+    let issuer = server.url("/realm");
+    let discovery = "/realm/.well-known/openid-configuration";
+    let configuration = json!({
+        "issuer": issuer,
+        "jwks_uri": server.url("/keys"),
+        "authorization_endpoint": server.url("/login"),
+        "token_endpoint": server.url("/token"),
+    });
+    server.respond(discovery, "200 OK", configuration);
+    server.publish("/keys", &signer);
+    let file = |client: &str| format!("[issuer.corp]\nissuer = \"{issuer}\"\nconsole_client_id = \"{client}\"\n");
+    let dir = AuthDir::new(&file("first"));
+    let authenticator = dir.load().unwrap();
+    tokio::spawn(authenticator.clone().keep_fresh(std::future::pending()));
+    let token = signer.token(&json!({}), &json!({"iss": issuer}));
+    authenticator.verify(&token, &VerificationBudget::default()).await.unwrap();
+
+    server.respond(discovery, "503 Service Unavailable", "");
+    let listener = authenticator.listen_for_changes();
+    dir.write("auth.toml", &file("second"));
+    while authenticator.providers()[0].client.id != "second" {
+        poll_fn(|cx| if listener.poll_changed(cx) { Poll::Ready(()) } else { Poll::Pending }).await;
+    }
+    assert!(authenticator.providers()[0].endpoints.is_some());
 }
 
 /// Starts an authenticator with the keys of `server`, and waits until it has them.

@@ -97,12 +97,14 @@ impl Issuer {
                 if faults == Faults::Refused {
                     location.check_files()?;
                 }
-                let known = earlier.iter().find_map(|issuer| match &issuer.keys {
-                    Keys::Remote(keys) if keys.location() == location => keys.current(),
+                let in_use = earlier.iter().find_map(|issuer| match &issuer.keys {
+                    Keys::Remote(keys) if keys.location() == location => Some(keys),
                     Keys::File(_) | Keys::Remote(_) => None,
                 });
                 let kept = data_dir.map(|dir| KeptKeys::new(dir, &settings.name));
-                Keys::Remote(Arc::new(RemoteKeys::new(&settings.name, location.clone(), known, kept, status)))
+                let known = in_use.and_then(|keys| keys.current());
+                let keys = RemoteKeys::new(&settings.name, location.clone(), known, kept, status);
+                Keys::Remote(Arc::new(keys.with_endpoints(in_use.and_then(|keys| keys.endpoints()))))
             }
         };
         Ok(Issuer { settings, keys })

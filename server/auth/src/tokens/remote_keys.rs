@@ -69,6 +69,12 @@ impl RemoteKeys {
         }
     }
 
+    /// Sets the endpoints from an earlier fetch, so that people can sign in before the next one has ended.
+    pub(crate) fn with_endpoints(self, known: Option<Endpoints>) -> RemoteKeys {
+        *self.client.endpoints.lock() = known;
+        self
+    }
+
     pub(crate) fn location(&self) -> &KeyLocation {
         &self.client.location
     }
