@@ -219,6 +219,7 @@ impl Ensemble {
                 None => String::new(),
             };
             let remedy = match (details.is_stopped(id), who_cannot_reach(id, details)) {
+                _ if self.is_recovery_at_risk() => "keep it off until you have chosen which data to keep".to_owned(),
                 (Some(true), _) => "start it".to_owned(),
                 (_, Some(others)) => format!("{others} cannot reach it. Check its host, and the network"),
                 (_, None) => "check its host, and the network".to_owned(),
@@ -454,6 +455,16 @@ mod tests {
     fn absent(response: &mut proto::ListServersResponse, reason: AbsenceReason) {
         let absence = Some(proto::Absence { reason: reason.into(), ..Default::default() });
         response.servers[2] = proto::Server { server_id: 3, figures: None, absence };
+    }
+
+    #[test]
+    fn no_further_old_member_is_started_if_one_cannot_wait() {
+        let found = judge(|all| {
+            let recovery = proto::Recovery { recovered_id: 1, old_id: 2, zxid: 7, old_can_wait: false };
+            figures(all, 1).recoveries.push(recovery);
+            all.status.as_mut().unwrap().members[2].unreachable = true;
+        });
+        assert!(found[0].2.contains("start no further one") && found[1].2.contains("keep it off"), "{found:?}");
     }
 
     #[test]

@@ -21,6 +21,16 @@ impl Ensemble {
             .any(|(_, figures)| figures.serving && figures.foreign_ids.contains(&id))
     }
 
+    /// Whether old members run a release that would undo a recovery as soon as they have a majority.
+    pub(super) fn is_recovery_at_risk(&self) -> bool {
+        self.undecided_recoveries().any(|recovery| !recovery.old_can_wait)
+    }
+
+    fn undecided_recoveries(&self) -> impl Iterator<Item = &Recovery> {
+        let recoveries = self.figures().flat_map(|(_, figures)| &figures.recoveries);
+        recoveries.filter(|recovery| !self.is_stray(recovery.recovered_id) && !self.is_stray(recovery.old_id))
+    }
+
     pub(super) fn of_foundings(&self) -> Vec<ClusterProblem> {
         let members = self.status.members.iter().map(|member| member.server_id);
         let strays = members.filter(|id| self.is_stray(*id)).map(of_stray);
@@ -29,9 +39,7 @@ impl Ensemble {
 
     /// For old members that wait for the operator.
     fn of_recovery(&self) -> Option<ClusterProblem> {
-        let is_undecided =
-            |recovery: &&Recovery| !self.is_stray(recovery.recovered_id) && !self.is_stray(recovery.old_id);
-        let undecided = || self.figures().flat_map(|(_, figures)| &figures.recoveries).filter(is_undecided);
+        let undecided = || self.undecided_recoveries();
         let zxid = undecided().map(|recovery| recovery.zxid).min()?;
         let recovered = name_servers(undecided().map(|recovery| recovery.recovered_id));
         let old = name_servers(undecided().map(|recovery| recovery.old_id));
@@ -42,9 +50,9 @@ impl Ensemble {
             Some(last) => format!("their txns after {zxid:#x} up to {last:#x}"),
             None => format!("their txns after {zxid:#x}, if they have any"),
         };
-        let state = match undecided().all(|recovery| recovery.old_can_wait) {
-            true => "the old members wait for your choice",
-            false => "old members of an earlier release would undo that with a majority: start no further one of them",
+        let state = match self.is_recovery_at_risk() {
+            false => "the old members wait for your choice",
+            true => "old members of an earlier release would undo that with a majority: start no further one of them",
         };
         let text = format!(
             "the data of {recovered} was recovered at zxid {zxid:#x}, and {state}. To keep the recovered data, \
