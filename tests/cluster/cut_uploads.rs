@@ -142,10 +142,18 @@ impl Stage {
     }
 
     async fn check(&self, uploads: Vec<Upload>) {
+        // Only the cuts keep the uploads from being stored. This comes first, because a server may begin a cut restore
+        // some time after its client has left, and refuses another restore meanwhile.
+        for upload in &uploads {
+            let title = upload.title();
+            self.client.set(TARGET, OLD).await.unwrap();
+            wait::on(&title, upload.send(upload.pieces.len(), Ending::End)).await;
+            wait::until(&title, async || self.settled_value().await == new_value()).await;
+        }
         let mut stored = Vec::new();
         let mut cut_count = 0;
         for upload in uploads {
-            let title = format!("{} over {:?}", upload.head.uri().path(), upload.framing);
+            let title = upload.title();
             self.client.set(TARGET, OLD).await.unwrap();
             for (count, ending) in upload.cuts() {
                 wait::on(&title, upload.send(count, ending)).await;
@@ -155,9 +163,6 @@ impl Stage {
                     self.client.set(TARGET, OLD).await.unwrap();
                 }
             }
-            // Only the cuts have kept the upload from being stored.
-            wait::on(&title, upload.send(upload.pieces.len(), Ending::End)).await;
-            wait::until(&title, async || self.settled_value().await == new_value()).await;
         }
         report::note(&format!("cut uploads: {cut_count}"));
         assert!(stored.is_empty(), "cut uploads were stored:\n{}", stored.join("\n"));

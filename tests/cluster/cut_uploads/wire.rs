@@ -36,6 +36,10 @@ pub(super) enum Ending {
 }
 
 impl Upload {
+    pub(super) fn title(&self) -> String {
+        format!("{} over {:?}", self.head.uri().path(), self.framing)
+    }
+
     /// Each number of pieces, with each ending after which a server can tell that the request is incomplete.
     pub(super) fn cuts(&self) -> Vec<(usize, Ending)> {
         let is_grpc = self.head.headers().contains_key("content-type");
