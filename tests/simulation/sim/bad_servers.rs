@@ -220,6 +220,9 @@ fn stray_that_reaches_one_member(seed: u64) -> World {
     world.ids().into_iter().for_each(|id| world.crash(id));
     world.give_stray_disk(stray, false);
     world.network.block_both_ways(stray, unreached);
+    // A server that has just started would not vote yet.
+    world.start(stray);
+    world.advance_by(ELECTION_MS * 1000);
     world.ids().into_iter().for_each(|id| world.start(id));
     world.expect_write(ELECTION_MS);
     world.heal();
