@@ -13,7 +13,8 @@ fn log_of_a_running_server_is_printed() {
     let dir = server.data_dir().to_str().unwrap().to_owned();
     let dump = |options: &[&str]| {
         let output = run_to_end(program(&[&["log", "dump", &dir], options].concat()), b"");
-        assert_eq!((output.code, output.stderr.as_str()), (0, ""), "{output:?}");
+        assert_eq!((output.code, output.stderr.lines().count()), (0, 1), "{output:?}");
+        assert!(output.stderr.starts_with("-- founding 0x"), "{output:?}");
         output.stdout
     };
 

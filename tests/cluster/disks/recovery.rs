@@ -5,7 +5,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Output;
 
-use quorate_tests::harness::{Server, ServerOptions, quorate_command, wait};
+use quorate_tests::harness::{Server, ServerOptions, free_address, quorate_command, wait};
 use serde_json::Value;
 
 use crate::cluster::advice::{command, run, set_aside_as_advised, wait_for_status};
@@ -221,7 +221,8 @@ async fn data_moves_to_a_new_volume_as_advised() {
 async fn server_with_a_zoo_cfg_starts_after_its_data_was_set_aside() {
     let configuration = Configuration::on_mount_points();
     let [zookeeper_dir, zoo_cfg] = ["2", "zoo.cfg"].map(|name| configuration.data_dir(name));
-    std::fs::write(&zoo_cfg, format!("dataDir={}\n", zookeeper_dir.display())).unwrap();
+    std::fs::write(&zoo_cfg, format!("dataDir={}\nclientPort={}\n", zookeeper_dir.display(), free_address().port()))
+        .unwrap();
     let arguments = vec!["--config".to_owned(), zoo_cfg.display().to_string()];
     let data_dir = Some(configuration.data_dir("1"));
     let mut server = Server::start_with(ServerOptions { data_dir, arguments, ..ServerOptions::default() });
