@@ -9,7 +9,7 @@ use quorate_replica::{DiskInput, SpaceLevel};
 use quorate_simulation::report;
 use quorate_storage::{Completeness, Disk};
 use quorate_tree::Flip;
-use quorate_types::{Acl, LocalOp, Op, Path, Precondition, Reply, WriteOp, Zxid};
+use quorate_types::{Acl, LocalOp, Op, Path, Precondition, Reply, Role, WriteOp, Zxid};
 
 use super::backup::Backup;
 use super::network::split_connection_id;
@@ -224,6 +224,10 @@ fn stray_that_reaches_one_member(seed: u64) -> World {
     world.start(stray);
     world.advance_by(ELECTION_MS * 1000);
     world.ids().into_iter().for_each(|id| world.start(id));
+    for _ in 0..3_000 {
+        world.advance_by(100);
+        assert_eq!(world.status_of(stray).role, Role::Looking, "StrayApart: a stray server takes part in an election");
+    }
     world.expect_write(ELECTION_MS);
     world.heal();
     world.expect_refusal_of(stray);
