@@ -175,16 +175,26 @@ async fn recovery_is_undone_as_the_manual_says() {
 #[tokio::test]
 async fn advice_for_two_lost_disks_works() {
     let (_configuration, mut servers) = found().await;
-    servers[1..].iter_mut().for_each(Server::kill);
-    servers[1..].iter().for_each(lose_disk);
-    servers[1..].iter_mut().for_each(Server::restart);
+    for server in &mut servers[1..] {
+        server.kill();
+    }
+    for server in &servers[1..] {
+        lose_disk(server);
+    }
+    for server in &mut servers[1..] {
+        server.restart();
+    }
     let status = wait_for_status(&servers[0], "`quorate recover DATA_DIR` on the host of server 1");
     assert!(status.contains("Writes that only the lost disks had are lost"), "{status}");
-    servers.iter_mut().for_each(Server::stop);
+    for server in &mut servers {
+        server.stop();
+    }
     let output = recover(&servers[0]);
     set_aside_as_advised(&status, &servers[1].data_dir());
     set_aside_as_advised(&output, &servers[2].data_dir());
-    servers.iter_mut().for_each(Server::restart);
+    for server in &mut servers {
+        server.restart();
+    }
     expect_ensemble_with(&servers, "common").await;
 }
 
@@ -193,7 +203,9 @@ async fn advice_for_three_damaged_disks_works() {
     let (configuration, mut servers) = found().await;
     let backup = configuration.data_dir("backup").display().to_string();
     run(&format!("quorate --server {} backup {backup}", servers[0].address("grpc")), &servers[0].data_dir());
-    servers.iter_mut().for_each(Server::stop);
+    for server in &mut servers {
+        server.stop();
+    }
     for server in &mut servers {
         run("rm -r DATA_DIR/gen-*", &server.data_dir());
         server.restart();

@@ -30,11 +30,17 @@ async fn found_twice(first_program: Option<PathBuf>) -> Configuration {
         client.set("/filler", "x".repeat(600_000)).upsert().await.unwrap();
     }
     purge_log(&client).await;
-    old.iter_mut().for_each(Server::stop);
-    old[..2].iter().for_each(lose_disk);
+    for server in &mut old {
+        server.stop();
+    }
+    for server in &old[..2] {
+        lose_disk(server);
+    }
     let mut new = [1, 2].map(|id| start_program(&configuration, id, None, &["--initialize"]));
     client_of(&new[0]).create("/key", "new").await.unwrap();
-    new.iter_mut().for_each(Server::kill);
+    for server in &mut new {
+        server.kill();
+    }
     configuration
 }
 
@@ -108,7 +114,9 @@ async fn operator_chooses_by_the_founding_if_a_further_disk_is_lost() {
     let statuses = servers.each_ref().map(|server| wait_for_status(server, "no founding has a majority"));
     assert!(!statuses.iter().any(|status| status.contains("start server")), "{statuses:?}");
     let status = wait_for_status(&servers[0], "; server 3: founding 0x");
-    servers.iter_mut().for_each(Server::stop);
+    for server in &mut servers {
+        server.stop();
+    }
 
     let foundings = [1, STRAY].map(|id| {
         let (_, after) = status.split_once(&format!("server {id}: founding ")).unwrap();
@@ -124,7 +132,9 @@ async fn operator_chooses_by_the_founding_if_a_further_disk_is_lost() {
     for other in &servers[1..] {
         set_aside_as_advised(&status, &other.data_dir());
     }
-    servers.iter_mut().for_each(Server::restart);
+    for server in &mut servers {
+        server.restart();
+    }
     expect_ensemble_with(&servers, "new").await;
 }
 
