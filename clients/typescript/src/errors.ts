@@ -108,6 +108,13 @@ export class QuorateError extends Error {
     }
   }
 
+  /** Returns the reason and the path, too: `QuorateError: NO_NODE /a: there is no such znode`. */
+  override toString(): string {
+    const reason = this.reasonName ?? this.reason;
+    const subject = this.path ? `${reason} ${this.path}` : reason;
+    return `${this.name}: ${subject}: ${this.message}`;
+  }
+
   /**
    * Returns this error's own properties, and the fields of a problem of the HTTP API, except those about the HTTP
    * request and its status.

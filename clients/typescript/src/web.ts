@@ -9,6 +9,7 @@ import { ZnodeClient } from "./client.js";
 import { ConnectTransport } from "./connect-transport.js";
 import { type Connection, type Dial, withinDialLimit } from "./connections.js";
 import { Core } from "./core.js";
+import { OPTIONS } from "./option-names.js";
 import type { ClientOptions } from "./options.js";
 import { monitorResponse } from "./reply-monitor.js";
 import { RequestIds } from "./request-ids.js";
@@ -36,6 +37,7 @@ export class Client extends ZnodeClient {
     const platform = { dial, openWatch: subscribe, hasTls: false, limitWithoutTls: LIMIT_WITHOUT_TLS };
     const core = new Core(addresses, options, platform);
     super(new Calls(core, RequestIds.forClient()));
+    this.checkOptions("Client", options, OPTIONS.client);
   }
 
   /** Ends all calls, watches and caches. */

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { Code, ConnectError } from "@connectrpc/connect";
 
-import { errorOfStatus } from "../src/errors.js";
+import { errorOfStatus, QuorateError } from "../src/errors.js";
 import { Client as WebClient } from "../src/web.js";
 import { Clock } from "./clock.js";
 import { status } from "./fake.js";
@@ -58,4 +58,12 @@ test("only a write can be in doubt, and the server's statement decides", () => {
   assert.equal(isInDoubt(status(Code.ResourceExhausted, "THROTTLED")), false);
   assert.equal(isInDoubt(new ConnectError("a busy proxy", Code.ResourceExhausted)), true);
   assert.equal(isInDoubt(new ConnectError("the connection broke", Code.Unavailable)), true);
+});
+
+test("the text of an error has its reason and its path", () => {
+  const missing = new QuorateError("NO_NODE", "there is no such znode", { path: "/a" });
+  assert.equal(String(missing), "QuorateError: NO_NODE /a: there is no such znode");
+  assert.equal(missing.message, "there is no such znode");
+  const expired = new QuorateError("AUTH_FAILED", "the token has expired", { reasonName: "TOKEN_EXPIRED" });
+  assert.equal(String(expired), "QuorateError: TOKEN_EXPIRED: the token has expired");
 });
