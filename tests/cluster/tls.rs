@@ -252,6 +252,51 @@ async fn servers_with_self_signed_certificates_and_common_names_form_an_ensemble
     assert!(created.await.is_ok(), "{}", servers[0].log());
 }
 
+/// Follows the steps of the manual.
+#[tokio::test]
+async fn tls_is_turned_on_between_running_servers() {
+    let authority = CertificateAuthority::new();
+    let CertificateFiles { cert, key } = authority.issue("127.0.0.1");
+    let members = [1, 2, 3].map(|id| format!("{id}={}", free_address())).join(",");
+    let settings = authority.dir().join("quorate.toml");
+    fs::write(&settings, "").unwrap();
+    let mut servers = Vec::from(["1", "2", "3"].map(|id| {
+        let grpc = free_address().to_string();
+        let arguments = ["--server-id", id, "--member", &members, "--grpc", &grpc, "--config", path_text(&settings)];
+        Server::start_with(ServerOptions { arguments: arguments.map(str::to_owned).into(), ..ServerOptions::default() })
+    }));
+    let addresses: Vec<String> = servers.iter().map(|server| server.address("grpc").to_owned()).collect();
+    let client = Client::builder().addresses(&addresses).request_timeout(WAIT_MAX).build();
+    let session = client.open_session(WAIT_MAX).await.unwrap();
+    session.create("/held", "").mode(quorate_client::CreateMode::Ephemeral).await.unwrap();
+    let leader = servers.remove(client.status().await.unwrap().leader_id as usize - 1);
+    servers.push(leader);
+
+    let ca = authority.ca();
+    fs::write(&settings, format!("peer_tls_cert = {cert:?}\npeer_tls_key = {key:?}\npeer_tls_ca = {ca:?}")).unwrap();
+    for index in 0..servers.len() {
+        servers[index].stop();
+        servers[index].restart();
+        session.create(format!("/after-{index}"), "").await.unwrap();
+        if index == 0 {
+            for (server, cause) in [(&servers[0], "does not use TLS, but this"), (&servers[2], "uses TLS, but this")] {
+                server.wait_for_log(cause).await;
+                wait::until_blocking(cause, || {
+                    let status = run_cli(&["--server", server.address("grpc"), "status"]).stdout;
+                    if status.contains(cause) && !status.contains("start it") { Ok(()) } else { Err(status) }
+                });
+            }
+        }
+    }
+    for address in addresses {
+        let client = Client::builder().addresses([address]).request_timeout(WAIT_MAX).build();
+        client.sync().await.unwrap();
+        for path in ["/held", "/after-0", "/after-1", "/after-2"] {
+            client.get(path).await.unwrap();
+        }
+    }
+}
+
 #[test]
 fn server_with_invalid_certificates_does_not_start() {
     let (authority, data) = (CertificateAuthority::new(), tempfile::tempdir().unwrap());

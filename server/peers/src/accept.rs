@@ -19,6 +19,7 @@ use super::codec::{self, DecodeError, PiecesMut};
 use super::hello::{self, CallKind, HelloRefusal};
 use super::shared::Shared;
 use super::socket::{Io, Socket};
+use super::tls::MISMATCH_REMEDY;
 use super::{link, query, session, snapshot};
 
 /// Pause after a failed accept, which usually means that file descriptors are exhausted.
@@ -30,6 +31,8 @@ enum AcceptError {
     Socket(std::io::Error),
     #[error("TLS handshake failed: {0}")]
     Tls(std::io::Error),
+    #[error("it uses TLS, but this server does not: {MISMATCH_REMEDY}")]
+    UnexpectedTls,
     #[error(transparent)]
     Call(#[from] CallError),
     #[error("invalid hello: {0}")]
@@ -93,7 +96,7 @@ fn log_failure(shared: &Shared, address: SocketAddr, error: &AcceptError) {
         return;
     }
     match error {
-        AcceptError::Tls(_) | AcceptError::Decode(_) | AcceptError::Refused(_) => {
+        AcceptError::Tls(_) | AcceptError::UnexpectedTls | AcceptError::Decode(_) | AcceptError::Refused(_) => {
             tracing::warn!(address = %address, error = %error, "peer connection rejected");
         }
         AcceptError::OwnCall => tracing::debug!(address = %address, error = %error, "peer connection rejected"),
@@ -123,11 +126,15 @@ async fn serve(shared: &Arc<Shared>, stream: TcpStream) -> Result<(), AcceptErro
 
 async fn authenticate(shared: &Shared, stream: TcpStream) -> Result<AuthenticatedCall, AcceptError> {
     let stream = Socket::new(stream).map_err(AcceptError::Socket)?;
+    let arrived = stream.arrived();
     let (io, certificate) = match &shared.tls {
         None => (Io::Left(stream), None),
         Some(tls) => tls.accept(stream).await.map_err(AcceptError::Tls)?,
     };
-    let (mut call, kind) = Call::accept(io, shared.timing.close).await?;
+    let (mut call, kind) = match Call::accept(io, shared.timing.close).await {
+        Err(_) if shared.tls.is_none() && arrived.is_tls() => return Err(AcceptError::UnexpectedTls),
+        accepted => accepted?,
+    };
     let first = call.next().await?.ok_or(CallError::Ended)?;
     let (hello, purpose) = read_hello(kind, first)?;
     let checked = hello::check(shared.identity, &hello).and_then(|from| {

@@ -22,6 +22,7 @@ use super::limits;
 use super::route::{ROUND_TRIPS, Route};
 use super::shared::Shared;
 use super::socket::{Io, Socket};
+use super::tls::MISMATCH_REMEDY;
 
 #[derive(Debug, Error)]
 pub(super) enum DialError {
@@ -33,6 +34,8 @@ pub(super) enum DialError {
     Connect { address: SocketAddr, source: io::Error },
     #[error("TLS handshake with {address} failed: {source}")]
     Tls { address: SocketAddr, source: io::Error },
+    #[error("{address} uses TLS, but this server does not: {MISMATCH_REMEDY}")]
+    UnexpectedTls { address: SocketAddr },
     #[error("call to {address} failed: {source}")]
     Call { address: SocketAddr, source: CallError },
     /// The reply to the hello is malformed.
@@ -50,7 +53,10 @@ pub(super) enum DialError {
 impl DialError {
     /// Whether a server runs at the address, with settings that do not fit.
     fn is_mistake(&self) -> bool {
-        matches!(self, Self::Refused { .. } | Self::Tls { .. } | Self::Reply { .. } | Self::NoAddress)
+        matches!(
+            self,
+            Self::Refused { .. } | Self::Tls { .. } | Self::UnexpectedTls { .. } | Self::Reply { .. } | Self::NoAddress
+        )
     }
 
     fn is_timeout(&self) -> bool {
@@ -282,6 +288,9 @@ impl Dial<'_> {
                     self.route.on_dialed(began.elapsed());
                     self.shared.names.on_answered(name, address);
                     return Ok(dialed);
+                }
+                Ok(Err(_)) if self.shared.tls.is_none() && arrived.is_tls() => {
+                    return Err(DialError::UnexpectedTls { address });
                 }
                 Ok(Err(error)) => return Err(error),
                 Err(_) if arrived.bytes() == bytes => break,

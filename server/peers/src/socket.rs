@@ -4,7 +4,7 @@
 use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 use std::task::{Context, Poll};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -20,9 +20,20 @@ pub(super) struct Socket {
     arrived: Arrived,
 }
 
-/// Number of bytes that were read from a socket.
+/// What was read from a socket.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Arrived(Arc<AtomicU64>);
+pub(super) struct Arrived(Arc<Counts>);
+
+#[derive(Debug, Default)]
+struct Counts {
+    bytes: AtomicU64,
+    /// 0 until a byte has arrived.
+    first_byte: AtomicU8,
+}
+
+/// The first bytes of TLS records with an alert and with a handshake (RFC 8446, section 5.1). HTTP/2 begins with `P`
+/// from a client, and with 0 from a server.
+const TLS_RECORD_TYPES: [u8; 2] = [21, 22];
 
 impl Arrived {
     pub(super) fn at(io: &Io) -> Arrived {
@@ -33,7 +44,19 @@ impl Arrived {
     }
 
     pub(super) fn bytes(&self) -> u64 {
-        self.0.load(Ordering::Relaxed)
+        self.0.bytes.load(Ordering::Relaxed)
+    }
+
+    /// Whether the other end has begun a TLS handshake, or has answered with a TLS alert.
+    pub(super) fn is_tls(&self) -> bool {
+        TLS_RECORD_TYPES.contains(&self.0.first_byte.load(Ordering::Relaxed))
+    }
+
+    fn record(&self, bytes: &[u8]) {
+        let earlier_bytes = self.0.bytes.fetch_add(bytes.len() as u64, Ordering::Relaxed);
+        if let (0, Some(first)) = (earlier_bytes, bytes.first()) {
+            self.0.first_byte.store(*first, Ordering::Relaxed);
+        }
     }
 }
 
@@ -52,7 +75,7 @@ impl AsyncRead for Socket {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, into: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let before = into.filled().len();
         let read = Pin::new(&mut self.stream).poll_read(cx, into);
-        self.arrived.0.fetch_add((into.filled().len() - before) as u64, Ordering::Relaxed);
+        self.arrived.record(&into.filled()[before..]);
         read
     }
 }

@@ -12,7 +12,7 @@ use quorate_net::tls::trusted::TrustedCertificates;
 use quorate_net::tls::{self, ClientVerification, FileStatus, Store, TlsError, TlsFiles, files, refusal};
 use quorate_types::ServerId;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::{ClientConfig, Error, SupportedProtocolVersion};
+use rustls::{ClientConfig, Error, InvalidMessage, SupportedProtocolVersion};
 use tokio::net::TcpStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
@@ -22,6 +22,9 @@ use super::socket::{Io, Socket};
 /// What to do about a certificate without the expected host.
 const REMEDY: &str = "issue the certificate with this host as subjectAltName, correct the address, or set \
                       peer_tls_names = false (in a zoo.cfg: ssl.quorum.hostnameVerification=false)";
+
+/// What to do if only one of two servers uses TLS.
+pub(super) const MISMATCH_REMEDY: &str = "set peer_tls_cert, peer_tls_key and peer_tls_ca on all servers or on none";
 
 /// Maximum length of the description of a certificate in an error, which has to fit into a reply to a hello.
 const DESCRIPTION_CHARS_MAX: usize = 400;
@@ -215,11 +218,17 @@ fn describe(error: &Error) -> String {
     }
 }
 
-/// Puts a TLS error into words, and adds the remedy if a dialed server has a certificate for other hosts.
+/// Puts a TLS error into words. Adds the remedy if the other server has no TLS, or a certificate for other hosts.
 fn explain(error: io::Error) -> io::Error {
     let Some(reason) = refusal::explain(&error) else { return error };
     let source = error.get_ref().and_then(|source| source.downcast_ref::<Error>());
-    let remedy = if source.is_some_and(is_name_mismatch) { format!("; {REMEDY}") } else { String::new() };
+    let remedy = match source {
+        Some(Error::InvalidMessage(InvalidMessage::InvalidContentType)) => {
+            format!(", but this server does: {MISMATCH_REMEDY}")
+        }
+        Some(source) if is_name_mismatch(source) => format!("; {REMEDY}"),
+        Some(_) | None => String::new(),
+    };
     io::Error::new(error.kind(), reason + &remedy)
 }
 

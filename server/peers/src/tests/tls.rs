@@ -65,8 +65,12 @@ async fn rejects_servers_without_valid_certificate() {
     assert!(matches!(failure(&trusting, &impostor).await, DialError::Tls { .. }));
     // No certificate.
     let plain = TestServer::start(5).await;
-    assert!(matches!(failure(&plain, &server).await, DialError::Call { .. } | DialError::HandshakeTimedOut { .. }));
-    assert!(matches!(failure(&server, &plain).await, DialError::Tls { .. } | DialError::HandshakeTimedOut { .. }));
+    for (dialer, to, cause) in [(&plain, &server, "uses TLS"), (&server, &plain, "does not use TLS")] {
+        let error = failure(dialer, to).await;
+        let names_mismatch =
+            error.to_string().contains(cause) && error.to_string().contains("on all servers or on none");
+        assert!(names_mismatch || matches!(error, DialError::HandshakeTimedOut { .. }), "{error}");
+    }
     assert!(server.sink.inputs.lock().is_empty());
 }
 
