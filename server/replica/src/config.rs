@@ -50,8 +50,7 @@ pub struct Config {
     /// The limits that this server, as the leader, applies to writes once all members support them.
     pub write_limits: WriteLimits,
     /// Interval at which this server, as the leader, deletes empty containers and expired TTL znodes, in milliseconds.
-    /// A container expires once it has been empty for [`quorate_tree::CONTAINER_GRACE_MS`], or for this interval if it
-    /// is shorter. `None` for the defaults.
+    /// With `None`, the interval is a second, and a container has to be empty for [`quorate_tree::CONTAINER_GRACE_MS`].
     pub expiry_interval_ms: Option<u64>,
     /// Bytes of replicated state at which this server, as the leader, rejects writes that make it grow; 0 for no limit.
     pub memory_limit: u64,

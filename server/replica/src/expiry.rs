@@ -42,7 +42,9 @@ impl Expiry {
             return;
         }
         let configured_ms = cx.config.expiry_interval_ms;
-        self.sweep.add_expired(&cx.tree, configured_ms.unwrap_or(CONTAINER_GRACE_MS));
+        // The interval is a setting of ZooKeeper, which deletes every container that it finds empty.
+        let grace_ms = if configured_ms.is_some() { 0 } else { CONTAINER_GRACE_MS };
+        self.sweep.add_expired(&cx.tree, grace_ms);
         self.next_check_ms = cx.now_ms().saturating_add(configured_ms.unwrap_or(EXPIRY_INTERVAL_MS));
     }
 

@@ -147,3 +147,19 @@ fn expiry_keeps_up_with_clients_that_open_more_sessions_than_the_budget_of_a_tur
         assert!(open <= 10 * PER_TURN, "{open} sessions are open");
     }
 }
+
+#[test]
+fn with_zookeepers_interval_the_first_check_deletes_an_empty_container() {
+    for (expiry_interval_ms, is_deleted) in [(Some(1_000), true), (None, false)] {
+        let mut server = server(Config { expiry_interval_ms, ..config() });
+        server.send(1, 1, create("/c", CreateMode::Container));
+        server.send(1, 2, create("/c/child", CreateMode::Persistent));
+        server.sync_all();
+        server.advance(500);
+        server.send(1, 3, delete("/c/child"));
+        server.sync_all();
+        server.advance(1_000);
+        server.sync_all();
+        assert_eq!(server.replica.tree().stat("/c").is_none(), is_deleted, "{expiry_interval_ms:?}");
+    }
+}
