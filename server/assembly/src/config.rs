@@ -18,6 +18,7 @@ mod size;
 mod takeover;
 mod text_list;
 mod tick_limits;
+mod tilde;
 mod tls;
 mod toml_settings;
 mod volumes;
@@ -48,7 +49,7 @@ use self::location::{DataDirSearch, Location};
 pub use self::location::{LocationError, record_location};
 pub use self::members::MemberList;
 pub use self::settings::{ClientAuth, LogFormat, PrintAddresses, Settings};
-pub use self::shell::{quote_absolute, recover_command, set_aside_command};
+pub use self::shell::{quote, quote_absolute, quote_path, recover_command, set_aside_command};
 pub use self::size::Size;
 pub use self::takeover::TakeoverSettings;
 pub use self::tls::{TlsSettings, requires_client_certificates, tls_files};
@@ -193,6 +194,7 @@ impl Settings {
     fn complete(self) -> Result<Config, ConfigError> {
         use quorate_replica::limits;
         const MIB: u64 = 1024 * 1024;
+        let tilde_warnings = tilde::check(&self)?;
         let tls = tls::tls_files(TlsSettings::from(&self))?;
         let is_insecure = self.insecure.unwrap_or(false);
         let authenticator = self.auth.as_deref().map(Authenticator::load_for_start).transpose()?;
@@ -247,6 +249,7 @@ impl Settings {
             ..
         } = self.zoo_cfg;
         let allow_remote_zookeeper = is_insecure || self.zoo_cfg.allow_remote;
+        warnings.extend(tilde_warnings);
         warnings.extend(warning);
         warnings.extend(authenticator.iter().flat_map(Authenticator::warnings));
         match (&self.zookeeper.zookeeper_config, data_dirs.is_empty()) {
@@ -428,6 +431,10 @@ fn monitoring_address(setting: &'static str, text: Option<&str>) -> Result<Optio
 fn resolve_address(setting: &'static str, text: &str) -> Result<SocketAddr, ConfigError> {
     let has_port = text.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
     check(setting, text, has_port, "it must be ADDRESS:PORT")?;
+    if let Some(port) = text.strip_prefix(':').filter(|port| !port.contains(':')) {
+        let reason = format!("it has no host: write 127.0.0.1:{port} for this host only, or 0.0.0.0:{port} for all");
+        return Err(ConfigError::Invalid { setting, value: text.to_owned(), reason });
+    }
     let resolved = text
         .to_socket_addrs()
         .and_then(|mut addresses| addresses.next().ok_or_else(|| std::io::Error::other("the name has no address")));

@@ -31,12 +31,15 @@ pub fn quote_absolute(path: &Path) -> String {
     quote_path(&std::path::absolute(path).unwrap_or_else(|_| path.to_owned()))
 }
 
-pub(super) fn quote_path(path: &Path) -> String {
+/// A path as an argument of a command.
+#[must_use]
+pub fn quote_path(path: &Path) -> String {
     quote(&path.to_string_lossy())
 }
 
 /// Quotes an argument for a POSIX shell, unless it consists of characters without a special meaning.
-pub(super) fn quote(argument: &str) -> String {
+#[must_use]
+pub fn quote(argument: &str) -> String {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/._-+:@%,=".contains(&byte);
     if !argument.is_empty() && argument.bytes().all(is_plain) {
         return argument.to_owned();

@@ -297,3 +297,24 @@ fn rejects_incomplete_tls_settings() {
         assert!(error.contains(missing), "{error}");
     }
 }
+
+#[test]
+fn habits_from_other_programs_are_explained() {
+    for setting in ["http", "grpc", "health", "zookeeper"] {
+        let error = resolve_file(&format!("{setting} = ':7180'"), &[]).unwrap_err();
+        assert!(
+            error.starts_with(&format!("{setting} cannot be :7180: it has no host: write 127.0.0.1:7180")),
+            "{error}"
+        );
+    }
+    let error = resolve_file("auth = '~/auth.toml'", &[]).unwrap_err();
+    assert!(error.contains("`~` is an ordinary name here"), "{error}");
+    // A server may already have its data there.
+    let config = resolve_file("data_dir = '~/q'", &[]).unwrap();
+    assert_eq!(config.data_dir, Path::new("~/q"));
+    assert!(
+        matches!(&config.warnings[..], [warning] if warning.contains("/~/q, because `~`")),
+        "{:?}",
+        config.warnings
+    );
+}
