@@ -2103,9 +2103,15 @@ paths:
         required: false
         schema:
           type: boolean
+      - name: previous
+        in: query
+        description: Include the znode's data before each change or deletion.
+        required: false
+        schema:
+          type: boolean
       - name: from
         in: query
-        description: Start with the first change after this event id or zxid. Ignored if `Last-Event-ID` is present.
+        description: Start with the first change after this event id, or after this zxid, which may be decimal. Ignored if `Last-Event-ID` is present.
         required: false
         schema:
           type: string
@@ -4315,8 +4321,8 @@ paths:
       summary: Search a subtree.
       description: |-
         Finds the znodes below `path` whose name or data contains a text, and `path` itself if its data does. The search
-        shows one state, while writes continue. Znodes that the client may not read are left out, with their descendants.
-        The response is streamed, in the same two forms as a subtree.
+        shows one state, while writes continue. Znodes that the client may not read are left out, with their descendants,
+        and counted in `unreadable`. The response is streamed, in the same two forms as a subtree.
       operationId: search
       parameters:
       - name: text
@@ -6144,9 +6150,15 @@ paths:
         required: false
         schema:
           type: boolean
+      - name: previous
+        in: query
+        description: Include the znode's data before each change or deletion.
+        required: false
+        schema:
+          type: boolean
       - name: from
         in: query
-        description: Start with the first change after this event id or zxid. Ignored if `Last-Event-ID` is present.
+        description: Start with the first change after this event id, or after this zxid, which may be decimal. Ignored if `Last-Event-ID` is present.
         required: false
         schema:
           type: string
@@ -7926,9 +7938,9 @@ components:
           type:
           - string
           - 'null'
-          description: Expected `mzxid`.
+          description: Expected `mzxid`, in hexadecimal or in decimal.
           example: '0x100000002'
-          pattern: ^0x[0-9a-fA-F]{1,16}$
+          pattern: ^(0x[0-9a-fA-F]{1,16}|[0-9]{1,20})$
         not_exists:
           type: boolean
           description: The znode does not exist.
@@ -8497,9 +8509,9 @@ components:
           type:
           - string
           - 'null'
-          description: Expected `mzxid`.
+          description: Expected `mzxid`, in hexadecimal or in decimal.
           example: '0x100000002'
-          pattern: ^0x[0-9a-fA-F]{1,16}$
+          pattern: ^(0x[0-9a-fA-F]{1,16}|[0-9]{1,20})$
         op:
           type: string
           description: '`delete`: Delete a znode that has no children.'
@@ -8558,6 +8570,11 @@ components:
           type: string
           description: The changed znode.
           example: /app/config
+        previous:
+          $ref: '#/components/schemas/PreviousData'
+          description: |-
+            The data before the change or the deletion. Missing unless requested. Also missing if the data was null, or if
+            the server has read the change from its log at its start.
         stat:
           $ref: '#/components/schemas/Stat'
           description: The znode's metadata after the change; for a deletion, the last metadata before it.
@@ -9839,6 +9856,14 @@ components:
           type: boolean
           description: There are more matches than `limit`.
           example: false
+        unreadable:
+          type: integer
+          format: int64
+          description: |-
+            The number of znodes that were not searched, with their descendants, because the client may not read them. A
+            search that begins further down may find more. Missing if there are none.
+          example: 1
+          minimum: 0
         znodes:
           type: array
           items:
@@ -10304,9 +10329,9 @@ components:
           type:
           - string
           - 'null'
-          description: Expected `mzxid`.
+          description: Expected `mzxid`, in hexadecimal or in decimal.
           example: '0x100000002'
-          pattern: ^0x[0-9a-fA-F]{1,16}$
+          pattern: ^(0x[0-9a-fA-F]{1,16}|[0-9]{1,20})$
         op:
           type: string
           description: '`set`: Set a znode''s data.'
@@ -10735,6 +10760,14 @@ components:
           type: boolean
           description: There are more znodes than `limit`.
           example: false
+        unreadable:
+          type: integer
+          format: int64
+          description: |-
+            For a search: the number of znodes that were not searched, with their descendants, because the client may not
+            read them. Missing if there are none.
+          example: 1
+          minimum: 0
         znodes:
           type: integer
           format: int64

@@ -33,6 +33,11 @@ pub(crate) fn routes() -> Router<Arc<Gateway>> {
     files.route("/console", redirect)
 }
 
+/// Whether this is the path of a script, a style sheet or an image of the console.
+pub(crate) fn is_asset(path: &str) -> bool {
+    path.strip_prefix(PREFIX).is_some_and(|name| name != PAGE && FILES.iter().any(|(known, _)| *known == name))
+}
+
 async fn get(State(gateway): State<Arc<Gateway>>, request: Request) -> Result<Response, Problem> {
     let (parts, _) = request.into_parts();
     let name = parts.uri.path().strip_prefix(PREFIX).filter(|name| !name.is_empty()).unwrap_or(PAGE);

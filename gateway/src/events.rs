@@ -14,8 +14,9 @@ pub(crate) mod watch_position;
 use std::borrow::Cow;
 use std::time::Duration;
 
+use bytes::Bytes;
 use quorate_client::{Event, EventKind, Reason, WatchEvent, WatchKind, Watches};
-use quorate_json::{Encoding, Hex, StatDocument};
+use quorate_json::{Encoding, Hex, PreviousDocument, StatDocument};
 use quorate_net::subscribers::{Subscribers, random_part};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -120,6 +121,11 @@ pub(crate) struct EventDocument<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     encoding: Option<Encoding>,
+    /// The data before the change or the deletion. Missing unless requested. Also missing if the data was null, or if
+    /// the server has read the change from its log at its start.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    previous: Option<PreviousDocument<'a>>,
 }
 
 /// A message besides the events. `bookmark`: all events up to a zxid were delivered. `reset`: the client must discard
@@ -382,7 +388,8 @@ impl EventEncoder {
             EventKind::Created | EventKind::Deleted | EventKind::Changed if is_child => "children",
             kind => kind.as_str(),
         };
-        let is_short = event.data.as_ref().is_none_or(|data| data.len() <= recent::TEXT_BYTES_MAX / 2);
+        let data_bytes: usize = [&event.data, &event.previous_data].into_iter().flatten().map(Bytes::len).sum();
+        let is_short = data_bytes <= recent::TEXT_BYTES_MAX / 2;
         // With several watches the field `watch` differs between streams, and in a document the comma does.
         let is_common = is_short && !initial && self.watches.len() == 1 && self.format != EventFormat::Document;
         let form = recent::Form { format: self.format, is_child, with_data };
@@ -394,8 +401,10 @@ impl EventEncoder {
         let start = self.buffer.tail().len();
         // Deletions have no data, not even null.
         let has_data = with_data && event.kind != EventKind::Deleted;
-        let (values, data) = (Values::default(), event.data.as_ref());
-        let (text, encoding) = has_data.then(|| if is_common { data_text(data) } else { values.text(data) }).unzip();
+        let values = Values::default();
+        let text_of = |data| if is_common { data_text(data) } else { values.text(data) };
+        let (text, encoding) = has_data.then(|| text_of(event.data.as_ref())).unzip();
+        let previous = event.previous_data.as_ref().map(|previous| PreviousDocument::new(text_of(Some(previous))));
         let id = id_text(&self.id);
         let document = EventDocument {
             kind: event.kind.as_str(),
@@ -408,6 +417,7 @@ impl EventEncoder {
             stat: StatDocument::from(&event.stat),
             data: text,
             encoding,
+            previous,
         };
         write_item(
             &mut self.buffer,

@@ -129,6 +129,14 @@ impl Problem {
         self
     }
 
+    /// Adds what the caller can do, if the problem has this reason.
+    pub(crate) fn with_advice(mut self, reason: Reason, advice: &str) -> Problem {
+        if self.0.reason == Some(reason) {
+            self.0.detail = format!("{}; {advice}", self.0.detail).into();
+        }
+        self
+    }
+
     /// Changes the status to 412, because the request's condition does not hold.
     pub(crate) fn into_failed_condition(mut self) -> Problem {
         self.0.kind.status = StatusCode::PRECONDITION_FAILED.as_u16();

@@ -1443,7 +1443,11 @@ type SearchResponse struct {
 	// Znodes that the caller may not read are left out, with their descendants.
 	Matches []*SearchMatch `protobuf:"bytes,3,rep,name=matches,proto3" json:"matches,omitempty"`
 	// Set in the last message if there are more matches than the limit.
-	Truncated     bool `protobuf:"varint,4,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	Truncated bool `protobuf:"varint,4,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	// In the last message of a search that is not truncated: the number of znodes that were not searched, with their
+	// descendants, because the caller may not read them. A search that begins further down may find more. Servers up to
+	// 0.1.5 always send 0.
+	Unreadable    uint64 `protobuf:"varint,5,opt,name=unreadable,proto3" json:"unreadable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1504,6 +1508,13 @@ func (x *SearchResponse) GetTruncated() bool {
 		return x.Truncated
 	}
 	return false
+}
+
+func (x *SearchResponse) GetUnreadable() uint64 {
+	if x != nil {
+		return x.Unreadable
+	}
+	return 0
 }
 
 // A znode that contains the text of a search.
@@ -4060,12 +4071,15 @@ const file_quorate_v1_znode_proto_rawDesc = "" +
 	"\x05limit\x18\x05 \x01(\rR\x05limit\x129\n" +
 	"\aoptions\x18\x0f \x01(\v2\x1a.quorate.v1.RequestOptionsH\x00R\aoptions\x88\x01\x01B\n" +
 	"\n" +
-	"\b_options\"\xa6\x01\n" +
+	"\b_options\"\xc6\x01\n" +
 	"\x0eSearchResponse\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.quorate.v1.ReplyHeaderR\x06header\x12\x12\n" +
 	"\x04zxid\x18\x02 \x01(\x04R\x04zxid\x121\n" +
 	"\amatches\x18\x03 \x03(\v2\x17.quorate.v1.SearchMatchR\amatches\x12\x1c\n" +
-	"\ttruncated\x18\x04 \x01(\bR\ttruncated\"\xb2\x01\n" +
+	"\ttruncated\x18\x04 \x01(\bR\ttruncated\x12\x1e\n" +
+	"\n" +
+	"unreadable\x18\x05 \x01(\x04R\n" +
+	"unreadable\"\xb2\x01\n" +
 	"\vSearchMatch\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12$\n" +
 	"\x04stat\x18\x02 \x01(\v2\x10.quorate.v1.StatR\x04stat\x12\x17\n" +

@@ -10,6 +10,7 @@ import { go, linkWith, replaceRoute } from "../ui/route.js";
 import { Latest, oncePerFrame } from "../ui/timing.js";
 
 /** @import { Route } from "../ui/route.js" */
+/** @typedef {{ truncated: boolean, unreadable: number }} End */
 
 const MATCHES_MAX = 200;
 /** Servers refuse a longer text. */
@@ -20,7 +21,7 @@ export class Search {
   #input = this.#filter.input;
   field = h.form({ role: "search" }, this.#filter.element);
   results = h.div({ class: "results" });
-  /** @type {{ text: string, top: string, matches: Api.Match[], end?: { truncated: boolean }, error?: unknown }} */
+  /** @type {{ text: string, top: string, matches: Api.Match[], end?: End, error?: unknown }} */
   #found = { text: "", top: "/", matches: [] };
   #selected = "/";
   #searches;
@@ -81,6 +82,7 @@ export class Search {
     if (!text) return;
     const encoded = encodingsOf(text).filter(({ length }) => length <= TEXT_BYTES_MAX);
     let truncated = false;
+    let unreadable = 0;
     try {
       for (const query of [{ text }, ...encoded.map((text) => ({ text, in: "names" }))]) {
         if (truncated) break;
@@ -88,15 +90,17 @@ export class Search {
         const stream = streamZnodes("search", top, { query: { ...query, limit: MATCHES_MAX }, signal });
         for await (const lines of stream) {
           for (const line of lines) {
-            if (line.type === "end") truncated ||= line.truncated;
-            else if (found.matches.some(({ path }) => path === line.path)) continue;
+            if (line.type === "end") {
+              truncated ||= line.truncated;
+              unreadable = Math.max(unreadable, line.unreadable ?? 0);
+            } else if (found.matches.some(({ path }) => path === line.path)) continue;
             else if (found.matches.length < MATCHES_MAX) found.matches.push(line);
             else truncated = true;
           }
           this.#drawSoon();
         }
       }
-      found.end = { truncated };
+      found.end = { truncated, unreadable };
     } catch (error) {
       found.error = error;
     }
@@ -126,8 +130,9 @@ export class Search {
       end &&
         matches.length === 0 &&
         !isPath &&
-        empty("Nothing found", "No single name or value that you may read contains this whole text."),
+        empty("Nothing found", "No single name or value that was searched contains this whole text."),
       matches.map((match) => this.#result(match)),
+      !!end?.unreadable && !isPath && unsearched(end.unreadable),
     );
   }
 
@@ -148,6 +153,13 @@ export class Search {
       excerpt && h.div({ class: "excerpt mono" }, excerpt.encoding === "utf8" ? quote : binary),
     );
   }
+}
+
+/** @param {number} count */
+function unsearched(count) {
+  const subtrees = format.count(count, "subtree", "subtrees");
+  const advice = "If you may read a znode further down, type its path, and search only there.";
+  return h.p({ class: "summary", role: "note" }, `Not searched: ${subtrees} whose top you may not read. ${advice}`);
 }
 
 /** @param {string} text @param {string} part */

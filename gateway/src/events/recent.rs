@@ -54,7 +54,9 @@ pub(super) fn keep(event: &Event, form: Form, id: &[u8], text: &[u8]) {
         && let Some(at) = text.windows(2).position(|start| start == b"0x")
     {
         // The data is a part of a message, which would stay in memory.
-        let own = Event { data: event.data.as_deref().map(Bytes::copy_from_slice), ..event.clone() };
+        let data = event.data.as_deref().map(Bytes::copy_from_slice);
+        let previous_data = event.previous_data.as_deref().map(Bytes::copy_from_slice);
+        let own = Event { data, previous_data, ..event.clone() };
         RECENT.with_borrow_mut(|recent| {
             recent[slot(event, form)] = Some(Encoded { event: own, form, text: text.into(), id: at..at + id.len() })
         });
@@ -62,6 +64,7 @@ pub(super) fn keep(event: &Event, form: Form, id: &[u8], text: &[u8]) {
 }
 
 fn slot(event: &Event, form: Form) -> usize {
-    let variant = 2 * form.format as usize + usize::from(form.with_data);
-    (event.zxid as usize).wrapping_add(event.index as usize + variant * SLOTS / 4) % SLOTS
+    let variant =
+        4 * form.format as usize + 2 * usize::from(form.with_data) + usize::from(event.previous_data.is_some());
+    (event.zxid as usize).wrapping_add(event.index as usize + variant * SLOTS / 8) % SLOTS
 }

@@ -9,8 +9,8 @@
 
 use http::header::{
     ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
-    ACCESS_CONTROL_EXPOSE_HEADERS, ACCESS_CONTROL_MAX_AGE, ACCESS_CONTROL_REQUEST_METHOD, ALLOW, AUTHORIZATION,
-    CONTENT_DISPOSITION, CONTENT_TYPE, ETAG, HeaderMap, HeaderName, HeaderValue, IF_MATCH, IF_NONE_MATCH, LOCATION,
+    ACCESS_CONTROL_EXPOSE_HEADERS, ACCESS_CONTROL_MAX_AGE, ACCESS_CONTROL_REQUEST_HEADERS,
+    ACCESS_CONTROL_REQUEST_METHOD, ALLOW, CONTENT_DISPOSITION, ETAG, HeaderMap, HeaderName, HeaderValue, LOCATION,
     ORIGIN, RETRY_AFTER, VARY, WWW_AUTHENTICATE,
 };
 use http::{Method, StatusCode};
@@ -20,33 +20,11 @@ use axum::response::Response;
 
 use crate::header;
 use crate::problem::{self, Problem, Rejection};
-use crate::request::trace;
 
 const METHODS: HeaderValue = HeaderValue::from_static("GET, HEAD, PUT, POST, DELETE");
 /// How long a browser may cache the answer to a preflight, in seconds.
 const MAX_AGE: HeaderValue = HeaderValue::from_static("600");
 const VARY_ORIGIN: HeaderValue = HeaderValue::from_static("origin");
-
-/// Request headers that pages may send, besides those that are safelisted for all origins.
-const REQUEST_HEADERS: [HeaderName; 17] = [
-    AUTHORIZATION,
-    CONTENT_TYPE,
-    IF_MATCH,
-    IF_NONE_MATCH,
-    header::HOLD,
-    header::IDEMPOTENCY_KEY,
-    header::IN_DOUBT_MS,
-    header::LAST_EVENT_ID,
-    header::MIN_ZXID,
-    header::PREFER,
-    header::REQUEST_ID,
-    header::SESSION,
-    header::SESSION_SECRET,
-    header::TENANT,
-    trace::BAGGAGE,
-    trace::TRACEPARENT,
-    trace::TRACESTATE,
-];
 
 /// Response headers that pages may read, besides those that are safelisted for all origins.
 const RESPONSE_HEADERS: [HeaderName; 13] = [
@@ -69,7 +47,6 @@ const RESPONSE_HEADERS: [HeaderName; 13] = [
 #[derive(Clone, Debug)]
 pub(crate) struct Cors {
     origins: Vec<String>,
-    request_headers: HeaderValue,
     response_headers: HeaderValue,
 }
 
@@ -77,11 +54,7 @@ impl Cors {
     /// Allows these origins, each `scheme://host` or `scheme://host:port`.
     pub(crate) fn new(origins: Vec<String>) -> Cors {
         let stat = header::STAT.into_iter().map(|(name, _)| name);
-        Cors {
-            origins,
-            request_headers: join_names(REQUEST_HEADERS),
-            response_headers: join_names(RESPONSE_HEADERS.into_iter().chain(stat)),
-        }
+        Cors { origins, response_headers: join_names(RESPONSE_HEADERS.into_iter().chain(stat)) }
     }
 
     /// Returns the request's origin if it is allowed.
@@ -111,10 +84,14 @@ impl Cors {
         }
         let mut response = Response::new(Body::empty());
         *response.status_mut() = StatusCode::NO_CONTENT;
-        let headers = response.headers_mut();
-        headers.insert(ACCESS_CONTROL_ALLOW_METHODS, METHODS);
-        headers.insert(ACCESS_CONTROL_ALLOW_HEADERS, self.request_headers.clone());
-        headers.insert(ACCESS_CONTROL_MAX_AGE, MAX_AGE);
+        let allowed = response.headers_mut();
+        allowed.insert(ACCESS_CONTROL_ALLOW_METHODS, METHODS);
+        // A page of an allowed origin may send any header, like any other client. Its libraries add their own, such as
+        // `X-Requested-With`. The value `*` would not cover `Authorization`.
+        for names in headers.get_all(ACCESS_CONTROL_REQUEST_HEADERS) {
+            allowed.append(ACCESS_CONTROL_ALLOW_HEADERS, names.clone());
+        }
+        allowed.insert(ACCESS_CONTROL_MAX_AGE, MAX_AGE);
         Ok(Some(response))
     }
 

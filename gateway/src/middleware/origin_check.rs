@@ -6,6 +6,7 @@ use http::header::{HOST, HeaderMap, HeaderName, ORIGIN};
 use http::request::Parts;
 
 use crate::config::Origins;
+use crate::console;
 use crate::header::read_single;
 use crate::middleware::cors::Cors;
 use crate::problem::{Problem, Rejection};
@@ -23,21 +24,25 @@ pub(crate) fn check(origins: &Origins, cors: &Cors, parts: &Parts) -> Result<(),
             host.map_err(|detail| Problem::rejection(Rejection::HostRefused, detail))?
         }
     };
+    if let Origins::Only { hosts } = origins
+        && let Some(host) = host
+        && !host_of(host).is_some_and(|host| is_allowed(host, hosts))
+    {
+        let detail = format!("unknown host {host:?}: use localhost, or add the name to --http-hosts");
+        return Err(Problem::rejection(Rejection::HostRefused, detail));
+    }
+    // These files are the same for all, and no secret. Browsers send `Origin` for a script module, so behind a proxy that
+    // changes `Host`, the console could otherwise not even load to show the error.
+    if parts.method.is_safe() && console::is_asset(parts.uri.path()) {
+        return Ok(());
+    }
     match origins {
         Origins::Any => {
             // The gateway may have any name, but a page may call only the host that it was loaded from.
             let target = host.and_then(host_of);
             check_origin(&parts.headers, cors, |host| target.is_some_and(|target| target.eq_ignore_ascii_case(host)))
         }
-        Origins::Only { hosts } => {
-            if let Some(host) = host
-                && !host_of(host).is_some_and(|host| is_allowed(host, hosts))
-            {
-                let detail = format!("unknown host {host:?}: use localhost, or add the name to --http-hosts");
-                return Err(Problem::rejection(Rejection::HostRefused, detail));
-            }
-            check_origin(&parts.headers, cors, |host| is_allowed(host, hosts))
-        }
+        Origins::Only { hosts } => check_origin(&parts.headers, cors, |host| is_allowed(host, hosts)),
     }
 }
 
@@ -54,7 +59,11 @@ fn check_origin(headers: &HeaderMap, cors: &Cors, is_allowed_host: impl Fn(&str)
         if host.is_some_and(is_allowed_host) {
             return Ok(());
         }
-        let detail = format!("requests from pages of {origin:?} are not allowed; --cors-origins can allow them");
+        let detail = format!(
+            "requests from pages of {origin:?} are not allowed: add this origin to the setting cors_origins \
+             (--cors-origins). If it is that of a proxy in front of this server, you can instead let the proxy pass the \
+             header Host on; in nginx, that is `proxy_set_header Host $http_host;`"
+        );
         return Err(Problem::rejection(Rejection::OriginRefused, detail));
     }
     // Browsers send some requests without `Origin`, for images for example. A link from another site is allowed.

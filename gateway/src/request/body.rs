@@ -86,6 +86,10 @@ pub(crate) async fn read_optional_json<T: DeserializeOwned>(
     check_unencoded(headers)?;
     match serde_json::from_slice(&bytes) {
         Ok(parsed) => Ok((parsed, permit)),
+        // The parser takes the elements of an array for the fields of the object, and blames the first of them.
+        Err(_) if bytes.trim_ascii_start().starts_with(b"[") => {
+            Err(Problem::bad_arguments(format!("the body is an array: describe {content} in a JSON object")))
+        }
         Err(error) => Err(Problem::bad_arguments(format!("invalid JSON for {content}: {error}"))),
     }
 }

@@ -5,10 +5,6 @@ use quorate_client::TraceContext;
 
 pub(crate) const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 
-// Tracing libraries of pages send these two beside `traceparent`. The gateway ignores them.
-pub(crate) const TRACESTATE: HeaderName = HeaderName::from_static("tracestate");
-pub(crate) const BAGGAGE: HeaderName = HeaderName::from_static("baggage");
-
 /// Parses `traceparent`. Invalid values are ignored, as the standard requires.
 pub(crate) fn parse(headers: &HeaderMap) -> Option<TraceContext> {
     let mut lines = headers.get_all(TRACEPARENT).iter();

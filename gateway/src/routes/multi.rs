@@ -27,6 +27,8 @@ use crate::request::options::{self, Consistency, Preference};
 use crate::request::{body, query};
 use crate::response::Values;
 
+const BODY_FORM: &str = r#"the body has the form {"operations": [{"op": "set", "path": "/a", "data": "1"}]}"#;
+
 #[derive(Debug, Default, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
@@ -83,8 +85,9 @@ pub(crate) async fn post(ForCaller(gateway): ForCaller, request: Request) -> Res
         &parts.headers,
         "a multi supports no conditions in headers: set `version` or `mzxid` of an operation, or add a `check`",
     )?;
-    let (request, _permit): (MultiRequest, _) =
-        body::read_json(&gateway, &parts.headers, body, "the operations").await?;
+    let (request, _permit): (MultiRequest, _) = body::read_json(&gateway, &parts.headers, body, "the operations")
+        .await
+        .map_err(|problem| problem.with_advice(Reason::BadArguments, BODY_FORM))?;
     let mut batch = Batch::new(&gateway.client);
     for (position, operation) in request.operations.iter().enumerate() {
         batch.add(operation).map_err(|problem| problem.with_operation(position, None))?;
@@ -152,7 +155,12 @@ fn first_problem(mut reply: MultiReply, requested: &[RequestedOperation]) -> Pro
     match position.map(|position| (position, reply.results.swap_remove(position))) {
         Some((position, Err(error))) => {
             let operation = &requested[position];
-            Problem::from(error).with_path(&operation.path).with_operation(position, Some(operation.op))
+            let problem = Problem::from(error).with_path(&operation.path).with_operation(position, Some(operation.op));
+            match operation.op {
+                "create" => problem.with_advice(Reason::NoParent, r#""parents": true creates the missing parents"#),
+                "delete" => problem.with_advice(Reason::NotEmpty, "delete its children in earlier operations"),
+                _ => problem,
+            }
         }
         Some((_, Ok(_))) | None => {
             Problem::new(Reason::Internal, "the server rejected the multi without a failed operation")

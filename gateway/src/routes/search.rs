@@ -61,6 +61,11 @@ pub(crate) struct SearchDocument<'a> {
     /// There are more matches than `limit`.
     #[schema(example = false)]
     truncated: bool,
+    /// The number of znodes that were not searched, with their descendants, because the client may not read them. A
+    /// search that begins further down may find more. Missing if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, example = 1)]
+    unreadable: Option<u64>,
 }
 
 /// A line of the response in JSON lines.
@@ -78,8 +83,8 @@ pub(crate) enum SearchLine<'a> {
 /// Search a subtree.
 ///
 /// Finds the znodes below `path` whose name or data contains a text, and `path` itself if its data does. The search
-/// shows one state, while writes continue. Znodes that the client may not read are left out, with their descendants.
-/// The response is streamed, in the same two forms as a subtree.
+/// shows one state, while writes continue. Znodes that the client may not read are left out, with their descendants,
+/// and counted in `unreadable`. The response is streamed, in the same two forms as a subtree.
 #[utoipa::path(
     get, path = "/v1/search/{*path}", tag = "znodes", operation_id = "search", params(SearchParameters),
     responses(
@@ -108,7 +113,7 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
     };
     let matches = znode_stream::start(&gateway, &path, call.send()).await?;
     let (zxid, format) = (matches.zxid(), Format::accepted(&parts.headers));
-    let empty = SearchDocument { path: &path, zxid: Hex(zxid), znodes: Vec::new(), truncated: false };
+    let empty = SearchDocument { path: &path, zxid: Hex(zxid), znodes: Vec::new(), truncated: false, unreadable: None };
     Ok(Encoder::new(format, &empty, zxid, limit.into(), write_match).respond(&gateway, matches, permit))
 }
 

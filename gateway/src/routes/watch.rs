@@ -9,6 +9,7 @@ use futures_util::future::{BoxFuture, join_all};
 use http::StatusCode;
 use http::header::{AUTHORIZATION, CACHE_CONTROL, HeaderMap, HeaderName, HeaderValue, VARY};
 use quorate_client::{Client, Error, Reason, SessionCredential, WatchBuilder, WatchEvent, WatchKind, Watches};
+use quorate_json::Hex;
 use quorate_net::connections::connection::Connection;
 use quorate_net::connections::probed::Probing;
 use serde::Deserialize;
@@ -65,7 +66,10 @@ pub(crate) struct WatchParameters {
     /// Include the znode's data in events.
     #[serde(default)]
     data: bool,
-    /// Start with the first change after this event id or zxid. Ignored if `Last-Event-ID` is present.
+    /// Include the znode's data before each change or deletion.
+    #[serde(default)]
+    previous: bool,
+    /// Start with the first change after this event id, or after this zxid, which may be decimal. Ignored if `Last-Event-ID` is present.
     #[param(min_length = 1, example = "0x100000007.0")]
     from: Option<String>,
     /// Long poll: return one JSON document as soon as there is an event, or after this time: `500ms`, `30s`, `1m`; at
@@ -164,7 +168,10 @@ impl StartPoint {
                 let invalid = || {
                     Problem::bad_arguments("invalid from: send a zxid, 0x.., or the id of an event of the same watches")
                 };
-                let positions = WatchPosition::parse_list(from, watch_count);
+                let positions = match Hex::parse_hex_or_decimal(from) {
+                    Some(Hex(zxid)) => Some((vec![WatchPosition::after(zxid); watch_count], None)),
+                    None => WatchPosition::parse_list(from, watch_count),
+                };
                 positions.map(|(positions, id)| StartPoint::From(positions, id)).ok_or_else(invalid)
             }
         }
@@ -288,7 +295,9 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
             let watch = if is_local { watch.allow_stale_start() } else { watch };
             let watch =
                 if wait.is_some() { watch.progress_interval(POLL_PROGRESS).stall_timeout(POLL_STALL) } else { watch };
-            start_point.apply(index, if parameters.data { watch.with_data() } else { watch })
+            let watch = if parameters.data { watch.with_data() } else { watch };
+            let watch = if parameters.previous { watch.with_previous_data() } else { watch };
+            start_point.apply(index, watch)
         });
         let mut watches = gateway.client.watch_many(builders);
         let tracked = parameters.path.iter().enumerate().map(|(index, path)| TrackedWatch {
@@ -332,7 +341,7 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
 /// Whether the ACLs of the watched znodes alone decide about all events, so that a position's mark of denial says enough
 /// about its caller. A missing znode does not show whether the caller may learn of its deletion.
 async fn denial_decides(gateway: &Gateway, parameters: &WatchParameters) -> bool {
-    if parameters.recursive || parameters.children && parameters.data {
+    if parameters.recursive || parameters.children && (parameters.data || parameters.previous) {
         return false;
     }
     let found = join_all(parameters.path.iter().map(|path| gateway.client.exists(path).into_future())).await;

@@ -9,7 +9,7 @@ use axum::response::Response;
 use futures_util::{Stream, StreamExt as _};
 use http::header::VARY;
 use http::{HeaderMap, StatusCode};
-use quorate_client::{Error, Reason};
+use quorate_client::{Error, Matches, Reason, Tree};
 use quorate_json::Hex;
 use serde::Serialize;
 use tokio::time;
@@ -26,7 +26,7 @@ use crate::response::{Content, Message, Source};
 /// Size from which a chunk is sent even if more znodes are ready, so that one stream does not delay other connections.
 const CHUNK_BYTES: usize = 64 * 1024;
 
-/// The end of a document that is not truncated.
+/// The end of a document without znodes.
 const DOCUMENT_END: &[u8] = br#"],"truncated":false}"#;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,6 +58,30 @@ pub(crate) struct EndDocument {
     /// There are more znodes than `limit`.
     #[schema(example = false)]
     truncated: bool,
+    /// For a search: the number of znodes that were not searched, with their descendants, because the client may not
+    /// read them. Missing if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, example = 1)]
+    unreadable: Option<u64>,
+}
+
+/// A stream of znodes from a server.
+pub(super) trait Znodes: Stream + Send + Unpin + 'static {
+    /// After the end of the stream: the field `unreadable` of the response.
+    fn unreadable_count(&self) -> Option<u64>;
+}
+
+impl Znodes for Tree {
+    /// The stats of a tree show which children are missing.
+    fn unreadable_count(&self) -> Option<u64> {
+        None
+    }
+}
+
+impl Znodes for Matches {
+    fn unreadable_count(&self) -> Option<u64> {
+        Some(self.unreadable()).filter(|count| *count > 0)
+    }
 }
 
 /// The last line, with the same tag as in the lines of each route.
@@ -110,7 +134,7 @@ impl<W> Encoder<W> {
     /// Returns the response with all `znodes`.
     pub(super) fn respond<S, T>(self, gateway: &Gateway, znodes: S, permit: StreamPermit) -> Response
     where
-        S: Stream<Item = Result<T, Error>> + Send + Unpin + 'static,
+        S: Znodes<Item = Result<T, Error>>,
         W: Fn(&mut Message, &T, Format) + Send + Unpin + 'static,
     {
         let (zxid, content_type) = (self.zxid, if self.format == Format::Lines { NDJSON_TYPE } else { JSON_TYPE });
@@ -139,12 +163,15 @@ impl<W> Encoder<W> {
         self.znode_count += 1;
     }
 
-    fn finish(&mut self) {
-        match (self.format, self.is_truncated) {
-            (Format::Document, false) => self.buffer.push(DOCUMENT_END),
-            (Format::Document, true) => self.buffer.push(br#"],"truncated":true}"#),
-            (Format::Lines, truncated) => {
-                let end = EndDocument { zxid: Hex(self.zxid), znodes: self.znode_count, truncated };
+    fn finish(&mut self, unreadable: Option<u64>) {
+        let truncated = self.is_truncated;
+        match self.format {
+            Format::Document => {
+                let unreadable = unreadable.map(|count| format!(r#","unreadable":{count}"#)).unwrap_or_default();
+                self.buffer.push(format!(r#"],"truncated":{truncated}{unreadable}}}"#).as_bytes());
+            }
+            Format::Lines => {
+                let end = EndDocument { zxid: Hex(self.zxid), znodes: self.znode_count, truncated, unreadable };
                 self.buffer.push_json(&LastLine::End(end));
                 self.buffer.push(b"\n");
             }
@@ -160,16 +187,16 @@ struct ZnodeStream<S, W> {
     _counted: (ActiveGuard, StreamPermit),
 }
 
-impl<S, W> ZnodeStream<S, W> {
+impl<S: Znodes, W> ZnodeStream<S, W> {
     fn end(&mut self) {
-        self.encoder.finish();
+        self.encoder.finish(self.znodes.unreadable_count());
         self.has_ended = true;
     }
 }
 
 impl<S, W, T> Source for ZnodeStream<S, W>
 where
-    S: Stream<Item = Result<T, Error>> + Send + Unpin,
+    S: Znodes<Item = Result<T, Error>>,
     W: Fn(&mut Message, &T, Format) + Send,
 {
     fn poll_message(&mut self, context: &mut Context<'_>) -> Poll<Option<Result<Message, Error>>> {

@@ -562,7 +562,9 @@ fn location(path: &str) -> HeaderValue {
 /// Returns the problem of a failed write. If the caller's condition caused the failure, the status is 412.
 fn map_write_error(error: quorate_client::Error, condition: Condition) -> Problem {
     let maybe_applied = error.maybe_applied();
-    let problem = Problem::from(error);
+    let problem = Problem::from(error)
+        .with_advice(Reason::NoParent, "?parents=true creates the missing parents")
+        .with_advice(Reason::NotEmpty, "?recursive=true deletes its descendants, too");
     match (condition, problem.reason()) {
         (Condition::Absent, Some(Reason::NodeExists)) => problem.into_failed_condition(),
         (Condition::Exists | Condition::Mzxid(..), Some(Reason::NoNode)) => problem.into_failed_condition(),

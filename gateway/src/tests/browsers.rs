@@ -12,9 +12,12 @@ fn gateway_with_cors(fake: &FakeServer) -> Router {
     router(fake.client(), Config { cors_origins: vec![PAGE_ORIGIN.to_owned()], ..Config::default() })
 }
 
+/// Headers of this API, and those that libraries of pages add.
+const PAGE_HEADERS: &str = "authorization,cache-control,if-match,pragma,quorate-tenant,x-requested-with";
+
 fn preflight(origin: &str) -> Builder {
     let sent = request("OPTIONS", "/v1/znodes/a").header("host", "localhost").header("origin", origin);
-    sent.header("access-control-request-method", "PUT").header("access-control-request-headers", "if-match")
+    sent.header("access-control-request-method", "PUT").header("access-control-request-headers", PAGE_HEADERS)
 }
 
 #[tokio::test]
@@ -25,19 +28,7 @@ async fn allowed_origin_passes_preflight_and_request() {
     assert_eq!((allowed.status, allowed.body.len()), (StatusCode::NO_CONTENT, 0));
     assert_eq!(allowed.header("access-control-allow-origin"), PAGE_ORIGIN);
     assert_eq!(allowed.header("access-control-allow-methods"), "GET, HEAD, PUT, POST, DELETE");
-    let headers: Vec<&str> = allowed.header("access-control-allow-headers").split(", ").collect();
-    for header in [
-        "authorization",
-        "if-match",
-        "content-type",
-        "quorate-session-secret",
-        "last-event-id",
-        "tracestate",
-        "quorate-in-doubt-ms",
-    ] {
-        assert!(headers.contains(&header), "{header} is not allowed: {headers:?}");
-    }
-    assert!(headers.contains(&"quorate-tenant"), "{headers:?}");
+    assert_eq!(allowed.header("access-control-allow-headers"), PAGE_HEADERS);
     assert_eq!(fake.take_operations(), []);
     let called = request("GET", "/v1/znodes/a").header("host", "localhost").header("origin", PAGE_ORIGIN);
     let called = send(&gateway, called, "").await;

@@ -7,7 +7,7 @@ use quorate_proto::v1;
 use quorate_replica::Delivery;
 use quorate_runtime::poll_sender::Outgoing;
 use quorate_runtime::published::Published;
-use quorate_types::{Search, Tag, TenantName, TreeNode};
+use quorate_types::{Reply, Search, Tag, TenantName, TreeNode};
 
 use super::convert::{self, Refusal};
 use super::exchange::{Flow, StreamHandler};
@@ -66,6 +66,11 @@ impl StreamHandler for SearchStream {
     }
 
     fn on_delivery(&mut self, delivery: Delivery, published: &Published, _: &mut Outgoing) -> Flow {
+        if let Delivery::Reply { response: Ok(Reply::TreeStreamed { zxid, unreadable: count @ 1.. }), .. } = &delivery {
+            let response = self.unsent.get_or_insert_default();
+            response.zxid = zxid.0;
+            response.unreadable = *count;
+        }
         let (zxid, nodes) = tree::nodes_in(delivery, published)?;
         let truncated = nodes.len() > self.remaining;
         let matches: Vec<_> = nodes.into_iter().take(self.remaining).map(|node| self.to_match(node)).collect();

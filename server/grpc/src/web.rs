@@ -8,8 +8,8 @@ use std::convert::Infallible;
 
 use http::header::{
     ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
-    ACCESS_CONTROL_EXPOSE_HEADERS, ACCESS_CONTROL_MAX_AGE, ACCESS_CONTROL_REQUEST_METHOD, ALLOW, CONNECTION,
-    CONTENT_TYPE, HeaderMap, HeaderValue, ORIGIN, VARY,
+    ACCESS_CONTROL_EXPOSE_HEADERS, ACCESS_CONTROL_MAX_AGE, ACCESS_CONTROL_REQUEST_HEADERS,
+    ACCESS_CONTROL_REQUEST_METHOD, ALLOW, CONNECTION, CONTENT_TYPE, HeaderMap, HeaderValue, ORIGIN, VARY,
 };
 use http::{Method, Request, Response, StatusCode, Version};
 use http_body::Body as _;
@@ -30,11 +30,6 @@ const CONTENT_TYPES: [&[u8]; 4] = [
     b"application/grpc-web-text+proto",
 ];
 
-/// Headers that a page may send besides those that CORS always allows.
-const REQUEST_HEADERS: HeaderValue = HeaderValue::from_static(
-    "authorization, baggage, content-type, grpc-timeout, quorate-session-id, quorate-session-secret-bin, \
-     quorate-tenant, traceparent, tracestate, x-grpc-web, x-user-agent",
-);
 /// Headers that a page may read: the gRPC status of a response without a body.
 const RESPONSE_HEADERS: HeaderValue = HeaderValue::from_static("grpc-message, grpc-status, grpc-status-details-bin");
 /// Time for which a browser may cache a preflight response, in seconds.
@@ -66,7 +61,10 @@ async fn respond(router: &Router, request: Request<DrainOnDrop>) -> Response<Bod
         let mut response = empty_response(StatusCode::NO_CONTENT);
         let headers = response.headers_mut();
         headers.insert(ACCESS_CONTROL_ALLOW_METHODS, HeaderValue::from_static("POST"));
-        headers.insert(ACCESS_CONTROL_ALLOW_HEADERS, REQUEST_HEADERS);
+        // A page of an allowed origin may send any header, like any other client.
+        for names in request.headers().get_all(ACCESS_CONTROL_REQUEST_HEADERS) {
+            headers.append(ACCESS_CONTROL_ALLOW_HEADERS, names.clone());
+        }
         headers.insert(ACCESS_CONTROL_MAX_AGE, MAX_AGE);
         response
     } else if request.method() != Method::POST {

@@ -139,7 +139,7 @@ fn health_routes(server: &Server, client: Client, config: quorate_gateway::Confi
 async fn serve_health_path(request: Request, next: Next) -> Response {
     let path = request.uri().path();
     if !HEALTH_PATHS.contains(&path) {
-        return StatusCode::NOT_FOUND.into_response();
+        return (StatusCode::NOT_FOUND, format!("this port has only {}\n", HEALTH_PATHS.join(", "))).into_response();
     }
     let is_last = path != "/metrics" && request.version() < Version::HTTP_2;
     let mut response = next.run(request).await;

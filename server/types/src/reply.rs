@@ -90,6 +90,9 @@ pub enum Reply {
     /// Sent after the last znode, with the zxid of the streamed state.
     TreeStreamed {
         zxid: Zxid,
+        /// Number of znodes that were left out with their descendants, because the caller may not read them. The caller
+        /// may read their parents, so it could list them anyway.
+        unreadable: u64,
     },
     /// The snapshot of the state at `zxid` is on disk and verified.
     SnapshotTaken {

@@ -31,7 +31,11 @@ async fn hold_works_through_any_gateway_until_it_is_lost() {
     assert_eq!(expect(&other, "GET /v1/locks/a/b", &[], 200).await["holders"], json!([holder]));
     assert_eq!(expect(&other, "POST /v1/locks/a/b", &[], 409).await["name"], "LOCK_HELD");
 
-    let preflight = [("origin", origin), ("access-control-request-method", "PUT")];
+    let preflight = [
+        ("origin", origin),
+        ("access-control-request-method", "PUT"),
+        ("access-control-request-headers", "quorate-hold"),
+    ];
     let allowed = other.send(Method::OPTIONS, "/v1/locks/a/b", &preflight, "").await.unwrap();
     assert!(allowed.header("access-control-allow-headers").contains("quorate-hold"));
     let hold = hold_of(&held);

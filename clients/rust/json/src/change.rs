@@ -42,14 +42,21 @@ pub struct ChangeDocument<'a> {
 }
 
 /// The data before a change.
-#[derive(Serialize, ToSchema)]
+#[derive(Debug, Serialize, ToSchema)]
 #[schema(as = PreviousData)]
-struct PreviousDocument<'a> {
+pub struct PreviousDocument<'a> {
     /// The data, in the given `encoding`.
     #[schema(value_type = String, example = "green")]
     data: Option<Cow<'a, str>>,
     /// Encoding of `data`.
     encoding: Encoding,
+}
+
+impl<'a> PreviousDocument<'a> {
+    /// Takes the result of [`crate::data_text`].
+    pub fn new((data, encoding): (Option<Cow<'a, str>>, Encoding)) -> PreviousDocument<'a> {
+        PreviousDocument { data, encoding }
+    }
 }
 
 impl<'a> ChangeDocument<'a> {
@@ -61,10 +68,7 @@ impl<'a> ChangeDocument<'a> {
     ) -> ChangeDocument<'a> {
         let (change, time) = (&page.changes[at], page.times_ms.get(at).copied().map(Timestamp));
         let (data, encoding) = data_text(change.data.as_ref());
-        let previous = change.previous_data.as_ref().map(|previous| {
-            let (data, encoding) = data_text(Some(previous));
-            PreviousDocument { data, encoding }
-        });
+        let previous = change.previous_data.as_ref().map(|previous| PreviousDocument::new(data_text(Some(previous))));
         let (r#type, zxid, stat) = (change.kind.as_str(), Hex(change.zxid), StatDocument::from(&change.stat));
         ChangeDocument { r#type, path: &change.path, zxid, index: change.index, time, stat, data, encoding, previous }
     }

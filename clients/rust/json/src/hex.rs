@@ -24,6 +24,12 @@ impl Hex {
         u64::from_str_radix(digits, 16).ok().map(Hex)
     }
 
+    /// Parses a zxid that a user has written: as [`Hex::parse`] does, or in decimal, as most programs print numbers.
+    pub fn parse_hex_or_decimal(text: &str) -> Option<Hex> {
+        let is_decimal = text.bytes().all(|byte| byte.is_ascii_digit());
+        if is_decimal { text.parse().ok().map(Hex) } else { Hex::parse(text) }
+    }
+
     /// Appends the text to `out`.
     pub fn write(self, out: &mut impl BufMut) {
         out.put_slice(self.bytes(&mut [0; TEXT_BYTES_MAX]));

@@ -24,7 +24,7 @@ mod time;
 mod who_am_i;
 pub mod words;
 
-pub use self::change::ChangeDocument;
+pub use self::change::{ChangeDocument, PreviousDocument};
 pub use self::data::{Encoding, ZnodeDocument, data_text};
 pub use self::hex::Hex;
 pub use self::holders::{HoldersDocument, LockMode};

@@ -124,6 +124,13 @@ impl Matches {
     pub fn is_truncated(&self) -> bool {
         self.0.last.truncated
     }
+
+    /// After the end of a stream that is not truncated: the number of znodes that were not searched, with their
+    /// descendants, because the caller may not read them. A search that begins further down may find more.
+    #[must_use]
+    pub fn unreadable(&self) -> u64 {
+        self.0.last.unreadable
+    }
 }
 
 impl Stream for Matches {

@@ -171,9 +171,9 @@ impl Precondition {
         match (version, mzxid) {
             (None, None) => Ok(Precondition::None),
             (Some(version), None) => Ok(Precondition::Version(version)),
-            (None, Some(mzxid)) => match Hex::parse(&mzxid) {
+            (None, Some(mzxid)) => match Hex::parse_hex_or_decimal(&mzxid) {
                 Some(Hex(mzxid)) => Ok(Precondition::Mzxid(mzxid)),
-                None => Err(Problem::bad_arguments(format!("invalid mzxid {mzxid:?}: send it as 0x.. in hexadecimal"))),
+                None => Err(Problem::bad_arguments(format!("invalid mzxid {mzxid:?}: send 0x100000002 or 4294967298"))),
             },
             (Some(_), Some(_)) => Err(Problem::bad_arguments("conflicting conditions: send either version or mzxid")),
         }

@@ -51,8 +51,8 @@ pub(crate) struct Check {
     pub(super) path: String,
     /// Expected `version`.
     pub(super) version: Option<i32>,
-    /// Expected `mzxid`.
-    #[schema(example = "0x100000002", pattern = "^0x[0-9a-fA-F]{1,16}$")]
+    /// Expected `mzxid`, in hexadecimal or in decimal.
+    #[schema(example = "0x100000002", pattern = "^(0x[0-9a-fA-F]{1,16}|[0-9]{1,20})$")]
     pub(super) mzxid: Option<String>,
     /// The znode does not exist.
     #[serde(default)]
@@ -106,8 +106,8 @@ pub(crate) struct Set {
     /// Expected `version`.
     #[schema(example = 3)]
     pub(super) version: Option<i32>,
-    /// Expected `mzxid`.
-    #[schema(example = "0x100000002", pattern = "^0x[0-9a-fA-F]{1,16}$")]
+    /// Expected `mzxid`, in hexadecimal or in decimal.
+    #[schema(example = "0x100000002", pattern = "^(0x[0-9a-fA-F]{1,16}|[0-9]{1,20})$")]
     pub(super) mzxid: Option<String>,
     /// Create the znode if it does not exist: persistent, with all permissions for all callers. Not with `version` or
     /// `mzxid`.
@@ -126,8 +126,8 @@ pub(crate) struct Delete {
     /// Expected `version`.
     #[schema(example = 3)]
     pub(super) version: Option<i32>,
-    /// Expected `mzxid`.
-    #[schema(example = "0x100000002", pattern = "^0x[0-9a-fA-F]{1,16}$")]
+    /// Expected `mzxid`, in hexadecimal or in decimal.
+    #[schema(example = "0x100000002", pattern = "^(0x[0-9a-fA-F]{1,16}|[0-9]{1,20})$")]
     pub(super) mzxid: Option<String>,
 }
 

@@ -428,6 +428,6 @@ async fn subscription_ends_with_its_token_but_tree_stream_finishes() {
     let status = end_of(&mut events.unwrap().into_inner()).await;
     assert_eq!(metadata(&status, "name").as_deref(), Some("TOKEN_EXPIRED"));
 
-    tree_outbox.reply(tag, Zxid(5), Ok(Reply::TreeStreamed { zxid: Zxid(5) }));
+    tree_outbox.reply(tag, Zxid(5), Ok(Reply::TreeStreamed { zxid: Zxid(5), unreadable: 0 }));
     assert!(tree.unwrap().into_inner().message().await.unwrap().is_none());
 }

@@ -305,7 +305,7 @@ async fn streams_tree_in_parts() {
         assert_eq!((message.zxid, header.server_id, first.path.as_str(), first.ttl_ms), (5, 1, "/a", 5));
         assert_eq!((first.mode(), first.acl.is_some()), (v1::CreateMode::Ttl, with_acl));
         outbox.deliver([Delivery::Tree { tag, zxid: Zxid(5), nodes: vec![node("/a/b")] }]);
-        outbox.reply(tag, Zxid(5), Ok(Reply::TreeStreamed { zxid: Zxid(5) }));
+        outbox.reply(tag, Zxid(5), Ok(Reply::TreeStreamed { zxid: Zxid(5), unreadable: 0 }));
         assert_eq!(responses.message().await.unwrap().unwrap().nodes[0].path, "/a/b");
         assert!(responses.message().await.unwrap().is_none());
     }

@@ -76,14 +76,15 @@ async fn allowed_origin_can_call_and_gets_trailers_in_the_body() {
     let (mut driver, api) = api();
     let mut client = connect(&api).await;
     let preflight = Request::builder().method(Method::OPTIONS).uri(GET).header(HOST, "localhost").header(ORIGIN, PAGE);
+    let names = "authorization,quorate-tenant,x-grpc-web,x-requested-with";
+    let preflight = preflight.header("access-control-request-headers", names);
     let preflight = preflight.header(ACCESS_CONTROL_REQUEST_METHOD, "POST").body(Body::empty()).unwrap();
     let response = client.send_request(preflight).await.unwrap();
     assert_eq!(
         (response.status().as_u16(), text(response.headers(), ACCESS_CONTROL_ALLOW_ORIGIN.as_str())),
         (204, PAGE)
     );
-    let allowed = text(response.headers(), ACCESS_CONTROL_ALLOW_HEADERS.as_str());
-    assert!(allowed.contains("x-grpc-web") && allowed.contains("quorate-tenant"), "{allowed}");
+    assert_eq!(text(response.headers(), ACCESS_CONTROL_ALLOW_HEADERS.as_str()), names);
 
     let response = call(&mut client, &mut driver, get_a(GRPC_WEB, Some(PAGE))).await;
     assert_eq!(response.status(), 200);

@@ -58,6 +58,7 @@ impl Job {
     pub(super) fn reset(&mut self, tree: &mut Tree) {
         if let JobKind::Tree(stream) = &mut self.kind {
             stream.has_top = false;
+            stream.unreadable = 0;
         }
         if let Some(open) = self.open.take() {
             open.traversal.close(tree);
@@ -107,7 +108,8 @@ impl Job {
             JobKind::Tree(stream) => {
                 let is_first = !traversal.has_begun();
                 let (nodes, end) = match stream.read(traversal, tree, slice) {
-                    Ok((nodes, is_done)) => (nodes, is_done.then_some(Ok(Reply::TreeStreamed { zxid }))),
+                    Ok((nodes, false)) => (nodes, None),
+                    Ok((nodes, true)) => (nodes, Some(Ok(Reply::TreeStreamed { zxid, unreadable: stream.unreadable }))),
                     Err(error) => (alloc::vec::Vec::new(), Some(Err(error))),
                 };
                 // A search shows at once that it has begun, and at which zxid, even if it has found nothing yet.

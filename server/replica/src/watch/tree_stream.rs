@@ -19,11 +19,13 @@ pub(super) struct TreeStream {
     caller: Arc<Caller>,
     /// Set once the top was found and may be read.
     pub(super) has_top: bool,
+    /// Number of znodes that were left out so far, because the caller may not read them.
+    pub(super) unreadable: u64,
 }
 
 impl TreeStream {
     pub(super) fn new(tag: Tag, caller: Arc<Caller>, request: &StreamTree) -> TreeStream {
-        TreeStream { tag, request: request.clone(), caller, has_top: false }
+        TreeStream { tag, request: request.clone(), caller, has_top: false, unreadable: 0 }
     }
 
     /// Returns the next znodes, and whether they are the last ones.
@@ -54,6 +56,7 @@ impl TreeStream {
                     nodes.push(node);
                 }
             } else if self.has_top {
+                self.unreadable += 1;
                 traversal.skip_below();
             } else {
                 let detail = "streaming a tree requires READ on its top znode";
