@@ -1,7 +1,9 @@
-//! Runs the scripts of `docs/using/curl.md` as they are printed.
+//! Runs the scripts of `docs/using/curl.md`, and the one of `sidecar.md` that writes a file, as they are printed.
 
 use futures_util::future::join_all;
-use quorate_tests::harness::{Ensemble, EnsembleOptions, RestClient, Server, is_running, send_signal, wait};
+use quorate_tests::harness::{
+    Ensemble, EnsembleOptions, RestClient, Server, is_running, send_signal, server_binary, wait,
+};
 use serde_json::{Value, json};
 
 use super::{Shell, children, expect, queue_becomes, sessions_become};
@@ -125,20 +127,75 @@ async fn creation_of(rest: &RestClient, address: &str) -> String {
     stat["stat"]["czxid"].as_str().unwrap().to_owned()
 }
 
+/// Values that a careless script changes.
+const AWKWARD_VALUES: [&[u8]; 5] = [b"a = 1", b"", b"b = \"\\ *\"\n\n  c\n\n", b"\0\xff\r\n", "\0ü\n".as_bytes()];
+
+/// Makes a file secret, and gives it to another user if the test may do that. Returns a command that checks both.
+async fn make_secret(shell: &Shell, file: &str) -> String {
+    shell.run(&format!("touch {file} && chmod 400 {file} && {{ chown 61234:61235 {file} || :; }}")).await;
+    let attributes = shell.run(&format!("stat -c %a:%u:%g {file}")).await;
+    format!("[ $(stat -c %a:%u:%g {file}) = {} ]", attributes.trim())
+}
+
 #[tokio::test]
-async fn configuration_is_followed_across_an_outage() {
+async fn configuration_keeps_its_bytes_mode_and_owner_across_an_outage() {
     let [follow] = scripts("Follow configuration");
     let mut server = Server::start();
     let shell = Shell::new(server.address("http"));
-    shell.define("my-reload", "cp config loaded");
+    shell.define("my-reload", "cat config > loaded");
     let _follower = shell.start(follow, &[]);
-    for text in ["a = 1", "b = \"\\ *\"\n\n  c\n", "after the outage"] {
-        if text == "after the outage" {
-            server.kill();
-            server.restart();
-        }
-        assert!(server.rest().put("/v1/znodes/app/config?parents=true", text).await.unwrap().status.is_success());
-        wait::until(text, async || shell.read("loaded") == text).await;
+    let load = async |server: &Server, value: &'static [u8]| {
+        assert!(server.rest().put("/v1/znodes/app/config?parents=true", value).await.unwrap().status.is_success());
+        let loaded = || std::fs::read(shell.dir.path().join("loaded"));
+        wait::until(&format!("{value:?}"), async || loaded().is_ok_and(|loaded| loaded == value)).await;
+    };
+    load(&server, b"the first").await;
+    assert_eq!(shell.run("stat -c %a config").await, "600\n");
+    let is_still_secret = make_secret(&shell, "config").await;
+    for value in AWKWARD_VALUES {
+        load(&server, value).await;
+        shell.run(&is_still_secret).await;
+    }
+    server.kill();
+    server.restart();
+    load(&server, b"after the outage").await;
+}
+
+/// The script is on the page about the command line as a sidecar.
+#[tokio::test]
+async fn upstream_keeps_its_mode_and_owner_and_has_only_addresses() {
+    let page = include_str!("../../../docs/using/sidecar.md");
+    let script = page.split_once("```sh\n").unwrap().1.split_once("```").unwrap().0;
+    let server = Server::start();
+    let (rest, shell) = (server.rest(), Shell::new(server.address("http")));
+    shell.define(
+        "quorate",
+        &format!(r#"exec '{}' --server {} "$@""#, server_binary().display(), server.address("grpc")),
+    );
+    shell.define("nginx", "cat upstream.conf > loaded");
+    let is_still_secret = make_secret(&shell, "upstream.conf").await;
+    let _follower = shell.start(script, &[]);
+    for (name, data) in [("a", &b"a:1"[..]), ("b", b""), ("c", b"\0\xff"), ("d", b"d:4\n")] {
+        rest.put(&format!("/v1/znodes/services/web/{name}?parents=true"), data).await.unwrap();
+    }
+    wait::until("both addresses", async || shell.read("loaded") == "server a:1;\nserver d:4;\n").await;
+    shell.run(&is_still_secret).await;
+}
+
+#[tokio::test]
+async fn jobs_get_the_exact_bytes_of_their_tasks() {
+    let [add, work] = scripts("Work through a queue");
+    let server = Server::start();
+    let (rest, shell) = (server.rest(), Shell::new(server.address("http")));
+    shell.define("my-job", "cat > done-$(ls | grep -c ^done-)");
+    for task in AWKWARD_VALUES {
+        std::fs::write(shell.dir.path().join("task"), task).unwrap();
+        shell.run(add).await;
+    }
+    let _worker = shell.start(work, &[]);
+    wait::until("an empty queue", async || children(&rest, "/jobs").await == 0).await;
+    for (number, task) in AWKWARD_VALUES.into_iter().enumerate() {
+        assert_eq!(std::fs::read(shell.dir.path().join(format!("done-{number}"))).unwrap(), task);
     }
 }
 
@@ -147,7 +204,8 @@ async fn jobs_run_again_only_after_a_failure_or_a_lost_claim() {
     let [add, work] = scripts("Work through a queue");
     let server = Server::start();
     let (rest, shell) = (server.rest(), Shell::new(server.address("http")));
-    let job = r#"echo "$1" >>started
+    let job = r#"set -- "$(cat)"
+        echo "$1" >>started
         mkdir "$1" 2>/dev/null || exit 0
         case $1 in
           fails) exit 1 ;;
@@ -155,7 +213,8 @@ async fn jobs_run_again_only_after_a_failure_or_a_lost_claim() {
         esac"#;
     shell.define("my-job", job);
     for task in ["loses", "fails", "@a b", "c"] {
-        assert!(shell.start(add, &[("TASK", task)]).succeeds().await);
+        std::fs::write(shell.dir.path().join("task"), task).unwrap();
+        shell.run(add).await;
     }
     let _workers = [(); 2].map(|()| shell.start(work, &[]));
     wait::until("an empty queue", async || children(&rest, "/jobs").await == 0).await;
