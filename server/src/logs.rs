@@ -69,11 +69,9 @@ fn parse_path(text: &str) -> Result<String, String> {
     quorate_types::Path::new(path).map(|path| path.as_str().to_owned()).map_err(|error| error.to_string())
 }
 
-/// Parses a zxid in the format in which it is printed.
+/// Parses a zxid: hexadecimal after `0x`, as the commands print it, or decimal, as most programs do.
 pub(crate) fn parse_zxid(text: &str) -> Result<Zxid, String> {
-    let zxid = text.strip_prefix("0x").map(|digits| u64::from_str_radix(digits, 16));
-    let zxid = zxid.ok_or_else(|| format!("a zxid starts with 0x: use 0x{text}"))?;
-    zxid.map(Zxid).map_err(|_| format!("`{text}` is not a zxid"))
+    quorate_cli::parse_id(text).map(Zxid)
 }
 
 /// Runs the command and prints its result or error.

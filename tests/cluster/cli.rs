@@ -10,6 +10,7 @@ mod daemons;
 mod ensembles;
 mod exports;
 mod failures;
+mod guesses;
 mod import_checks;
 mod interruptions;
 mod lock_processes;
@@ -39,6 +40,7 @@ use serde_json::Value;
 
 /// All visible commands, except `help` and those that run servers or gateways.
 const COMMANDS: &[&str] = &[
+    "put",
     "create",
     "get",
     "set",
@@ -247,9 +249,13 @@ fn program(arguments: &[&str]) -> Command {
 
 /// Runs a command with this standard input until it exits.
 fn run_to_end(mut command: Command, input: &[u8]) -> CommandOutput {
-    let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    // A command that does not read standard input may have closed it.
-    let _ = child.stdin.take().unwrap().write_all(input);
+    // `create` gives a hint if it has a pipe that it does not read.
+    let stdin = if input.is_empty() { Stdio::null() } else { Stdio::piped() };
+    let mut child = command.stdin(stdin).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    if let Some(mut stdin) = child.stdin.take() {
+        // A command that does not read standard input may have closed it.
+        let _ = stdin.write_all(input);
+    }
     let output = child.wait_with_output().unwrap();
     assert_eq!(Server::find_secret(&output.stderr), None, "standard error contains a secret");
     let [stdout, stderr] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
@@ -270,10 +276,13 @@ fn help_and_version_are_printed() {
         output.stdout
     };
     let help = print(&["--help"]);
-    // The help lists the commands in groups, and then the options.
-    let commands = help.lines().take_while(|line| *line != "Options:").filter_map(|line| line.strip_prefix("  "));
+    // The help begins with the first steps. Then it lists the commands in groups, and then the options.
+    let (start, groups) = help.split_once("\nServers:\n").unwrap();
+    let first_steps = start.lines().filter_map(|line| line.strip_prefix("  quorate ")?.split(' ').next());
+    assert_eq!(Vec::from_iter(first_steps), ["serve", "put", "get", "ls", "watch"]);
+    let commands = groups.lines().take_while(|line| *line != "Options:").filter_map(|line| line.strip_prefix("  "));
     let mut names: Vec<&str> = commands.filter_map(|line| line.split_whitespace().next()).collect();
-    let mut expected = [&["serve", "dev-cluster", "gateway", "help"], COMMANDS].concat();
+    let mut expected = [&["serve", "dev-cluster", "init", "gateway", "help"], COMMANDS].concat();
     names.sort_unstable();
     expected.sort_unstable();
     assert_eq!(names, expected);

@@ -191,3 +191,36 @@ async fn history_ends_where_newer_private_deletions_are_too_much_work() {
     assert_eq!((page.changes.len(), page.since, page.next_before), (0, zxid, None));
     assert_eq!(client.history("/a").before(zxid).await.unwrap().changes.len(), 1);
 }
+
+#[tokio::test]
+async fn search_counts_the_subtrees_that_it_could_not_enter() {
+    let server = Server::start();
+    let client = client(&server);
+    for path in ["/config/shop/db", "/secrets/a/b", "/open"] {
+        client.create(path, "needle").parents().await.unwrap();
+    }
+    for path in ["/config", "/secrets", "/secrets/a"] {
+        client.set_acl(path, "world:anyone:a".parse().unwrap()).await.unwrap();
+    }
+    let rest = server.rest();
+    for (path, found, unreadable) in [("/", "/open", 2), ("/config/shop", "/config/shop/db", 0)] {
+        let mut matches = client.search(path, "needle").await.unwrap();
+        let paths: Vec<String> = (&mut matches).map_ok(|found| found.path).try_collect().await.unwrap();
+        assert_eq!((paths, matches.unreadable()), (vec![found.to_owned()], unreadable));
+
+        let expected = if unreadable > 0 { unreadable.into() } else { serde_json::Value::Null };
+        let target = format!("/v1/search{path}?text=needle");
+        assert_eq!(rest.get(&target).await.unwrap().json()["unreadable"], expected);
+        let lines = rest.send(http::Method::GET, &target, &[("accept", "application/x-ndjson")], "").await.unwrap();
+        let last_line = std::str::from_utf8(&lines.body).unwrap().lines().next_back().unwrap();
+        assert_eq!(serde_json::from_str::<serde_json::Value>(last_line).unwrap()["unreadable"], expected);
+
+        let mut command = quorate_tests::harness::quorate_command();
+        let output = command.args(["--server", server.address("grpc"), "search", "needle", path]).output().unwrap();
+        let message = String::from_utf8(output.stderr).unwrap();
+        assert!(
+            output.status.success() && message.contains("not searched: 2 subtrees") == (unreadable > 0),
+            "{message}"
+        );
+    }
+}

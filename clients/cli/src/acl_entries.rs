@@ -109,9 +109,26 @@ impl Issuers {
         acl.0.iter().any(|entry| entry.perms.contains(Perms::ADMIN) && !is_void(entry) && self.missing(entry).is_none())
     }
 
+    /// Warns of the entries that match no caller.
     pub(crate) fn warn_of_missing(&self, entries: &[AclEntry]) {
-        for (entry, issuer) in entries.iter().filter_map(|entry| Some((entry, self.missing(entry)?))) {
-            print_message(format_args!("warning: {entry} matches no caller: the servers have no issuer `{issuer}`"));
+        for entry in entries {
+            // `whoami` prints a space after the scheme, and people paste its line.
+            let cause = if entry.id.starts_with(' ') {
+                format!("remove the space after `{}:`", entry.scheme)
+            } else if let Some(issuer) = self.missing(entry) {
+                format!("the servers have no issuer `{issuer}`")
+            } else {
+                continue;
+            };
+            print_message(format_args!("warning: {} matches no caller: {cause}", masked(entry.clone())));
         }
     }
+}
+
+/// Warns of the entries that match no caller. Asks the servers only if an entry names an issuer.
+pub(crate) async fn warn_of_unmatched(client: &Client, acl: &Acl) -> Result<(), Error> {
+    let names_issuer = acl.0.iter().any(|entry| issuer_of(&entry.scheme, &entry.id).is_some());
+    let issuers = if names_issuer { Issuers::read(client).await? } else { Issuers(None) };
+    issuers.warn_of_missing(&acl.0);
+    Ok(())
 }

@@ -5,8 +5,8 @@ use quorate_client::Client;
 
 use crate::commands::{
     access, acl, add_watch, apply, bench, config, count, create, delete, du, elect, ephemerals, export, history,
-    import, list, lock, members, multi, protect, quota, read, reconfig, register, search, sessions, set, shell, status,
-    sync, takeover, tenant, top, tree, version, watch, who_am_i,
+    import, list, lock, members, multi, protect, put, quota, read, reconfig, register, search, sessions, set, shell,
+    status, sync, takeover, tenant, top, tree, version, watch, who_am_i,
 };
 use crate::confirm::{ask_to_confirm, confirm_name};
 use crate::exit::{EXIT_CODES, Failure, with_exit_codes};
@@ -15,11 +15,15 @@ use crate::printer::Printer;
 
 #[derive(Subcommand, Debug)]
 pub enum Command {
+    /// Write a znode's data; creates the znode and its parents if they are missing
+    #[command(after_help = put::EXAMPLES, after_long_help = with_exit_codes(put::EXAMPLES))]
+    Put(put::Put),
     /// Create a znode and print its path
     #[command(after_help = create::EXAMPLES, after_long_help = with_exit_codes(create::EXAMPLES))]
     Create(create::Create),
     /// Print a znode's data
-    #[command(after_help = read::GET_EXAMPLES, after_long_help = with_exit_codes(read::GET_EXAMPLES))]
+    #[command(visible_alias = "cat", after_help = read::GET_EXAMPLES,
+        after_long_help = with_exit_codes(read::GET_EXAMPLES))]
     Get(read::Get),
     /// Set a znode's data
     #[command(after_help = set::EXAMPLES, after_long_help = with_exit_codes(set::EXAMPLES))]
@@ -34,7 +38,8 @@ pub enum Command {
     #[command(after_help = read::STAT_EXAMPLES, after_long_help = with_exit_codes(read::STAT_EXAMPLES))]
     Stat(read::Stat),
     /// Delete a znode that has no children
-    #[command(after_help = delete::EXAMPLES, after_long_help = with_exit_codes(delete::EXAMPLES))]
+    #[command(visible_aliases = ["rm", "del"], after_help = delete::EXAMPLES,
+        after_long_help = with_exit_codes(delete::EXAMPLES))]
     Delete(delete::Delete),
     /// Delete a znode and its descendants
     #[command(visible_alias = "rmr", after_help = delete::DELETEALL_EXAMPLES,
@@ -178,6 +183,7 @@ impl Command {
     /// list can also read its data there, but is not parsed yet.
     pub(crate) fn reads_stdin(&self) -> bool {
         match self {
+            Command::Put(put) => put.reads_stdin(),
             Command::Create(create) => create.data.reads_stdin(),
             Command::Set(set) => set.data.reads_stdin(),
             Command::Multi(multi) => multi.reads_stdin(),
@@ -222,6 +228,7 @@ impl Command {
 
     pub(crate) async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
         match self {
+            Command::Put(command) => command.run(client, printer).await,
             Command::Create(command) => command.run(client, printer).await,
             Command::Get(command) => command.run(client, printer).await,
             Command::Set(command) => command.run(client, printer).await,

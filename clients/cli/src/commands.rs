@@ -26,6 +26,7 @@ pub(crate) mod lock;
 pub(crate) mod members;
 pub(crate) mod multi;
 pub(crate) mod protect;
+pub(crate) mod put;
 pub(crate) mod quota;
 pub(crate) mod read;
 pub(crate) mod reconfig;

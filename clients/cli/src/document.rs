@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use bytes::Bytes;
 use quorate_client::{Event, Stat};
-use quorate_json::{Encoding, Hex, StatDocument, ZnodeDocument};
+use quorate_json::{Encoding, Hex, PreviousDocument, StatDocument, ZnodeDocument};
 use serde::Serialize;
 
 /// Formats a 64-bit id.
@@ -13,12 +13,15 @@ pub(crate) fn hex(id: u64) -> String {
 }
 
 /// Parses an id from the command line: hexadecimal after `0x`, otherwise decimal.
-pub(crate) fn parse_id(text: &str) -> Result<u64, String> {
+///
+/// # Errors
+/// A message that shows the format.
+pub fn parse_id(text: &str) -> Result<u64, String> {
     let parsed = match text.strip_prefix("0x") {
         Some(digits) => u64::from_str_radix(digits, 16),
         None => text.parse(),
     };
-    parsed.map_err(|_| format!("`{text}` is not an id: write it as 0x100000002"))
+    parsed.map_err(|_| format!("`{text}` is not an id: write it as 0x100000002, or as 4294967298"))
 }
 
 /// Returns the data for JSON and its encoding; `None` for null data.
@@ -74,13 +77,24 @@ pub(crate) struct EventDocument<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) encoding: Option<Encoding>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) previous: Option<PreviousDocument<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) stat: Option<StatDocument>,
 }
 
 impl<'a> EventDocument<'a> {
     /// Creates a line about the watch itself, `synced` or `reset`.
     pub(crate) fn marker(event: &'a str, zxid: Option<u64>) -> EventDocument<'a> {
-        EventDocument { event, zxid: zxid.map(hex), index: None, path: None, data: None, encoding: None, stat: None }
+        EventDocument {
+            event,
+            zxid: zxid.map(hex),
+            index: None,
+            path: None,
+            data: None,
+            encoding: None,
+            previous: None,
+            stat: None,
+        }
     }
 
     pub(crate) fn new(event: &'a Event, with_data: bool) -> EventDocument<'a> {
@@ -92,6 +106,7 @@ impl<'a> EventDocument<'a> {
             path: Some(&event.path),
             data,
             encoding,
+            previous: event.previous_data.as_ref().map(|previous| PreviousDocument::new(data_text(Some(previous)))),
             stat: Some(StatDocument::from(&event.stat)),
         }
     }

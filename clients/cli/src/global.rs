@@ -26,6 +26,7 @@ pub struct Global {
     /// Addresses of the ensemble's servers
     #[arg(
         long,
+        alias = "endpoints",
         global = true,
         env = "QUORATE_SERVER",
         value_name = "HOST:PORT,..",
@@ -36,7 +37,7 @@ pub struct Global {
 
     /// CA certificate for verifying servers, in PEM; turns TLS on. Without it, servers with https:// are verified by
     /// the CAs that this system trusts
-    #[arg(long, global = true, env = "QUORATE_CA", value_name = "FILE")]
+    #[arg(long, alias = "cacert", global = true, env = "QUORATE_CA", value_name = "FILE")]
     pub ca: Option<PathBuf>,
 
     /// Client certificate, in PEM

@@ -68,12 +68,12 @@ After SIGTERM, SIGINT or SIGQUIT, the lock is kept until all of them have ended.
 /// Arguments that `lock` and `elect` share.
 #[derive(Args, Debug)]
 pub(crate) struct GuardedCommand {
-    /// Run the command after `--`; without this option, hold until interrupted
+    /// Require a command after `--`, so that an empty variable in a script is an error
     #[arg(long, requires = "command")]
     exec: bool,
 
-    /// Command and its arguments
-    #[arg(last = true, value_name = "COMMAND", requires = "exec")]
+    /// Command and its arguments; without one, hold until interrupted
+    #[arg(last = true, value_name = "COMMAND")]
     command: Vec<OsString>,
 
     /// Maximum time to wait for the lock or for leadership [default: no limit]
@@ -94,7 +94,7 @@ pub(crate) struct GuardedCommand {
 
     /// End the command before another client can take over: SIGTERM when no server has answered for half of the session
     /// timeout, and SIGKILL shortly before its end, even within --grace
-    #[arg(long, requires = "exec")]
+    #[arg(long, requires = "command")]
     no_overlap: bool,
 
     /// Description of the holder, which other clients can read [default: host name and process id]

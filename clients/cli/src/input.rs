@@ -9,6 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use clap::Args;
 use quorate_client::{Error, Reason};
+use rustix::fs::{FileType, fstat};
 
 use crate::exit::Failure;
 
@@ -40,6 +41,11 @@ impl DataInput {
     /// Whether the data comes from standard input.
     pub(crate) fn reads_stdin(&self) -> bool {
         self.data.as_deref() == Some("-")
+    }
+
+    /// Takes the data from standard input if no source is given.
+    pub(crate) fn or_stdin(self) -> DataInput {
+        if self.is_given() { self } else { DataInput { data: Some("-".to_owned()), ..self } }
     }
 
     /// Reads the data; null if no source is given.
@@ -83,6 +89,13 @@ impl DataInput {
         // Base64 has four characters for three bytes, and may contain line breaks.
         if self.base64 { 2 * DATA_BYTES_MAX } else { DATA_BYTES_MAX }
     }
+}
+
+/// Whether a pipe or a file is connected to standard input. Nothing is read: the input may be meant for a loop around
+/// this command.
+pub(crate) fn is_stdin_redirected() -> bool {
+    let file_type = fstat(io::stdin()).map(|stat| FileType::from_raw_mode(stat.st_mode));
+    matches!(file_type, Ok(FileType::Fifo | FileType::RegularFile))
 }
 
 fn too_large() -> Failure {

@@ -11,6 +11,7 @@ use quorate_client::{Client, Reason};
 
 use crate::exit::Failure;
 use crate::global::OutputFormat;
+use crate::guesses::{self, Tip};
 use crate::text::escape_lines;
 
 /// Time limit of the status request.
@@ -62,14 +63,30 @@ pub fn report(failure: &Failure, output: OutputFormat) -> ExitCode {
     ExitCode::from(failure.code())
 }
 
-/// Prints an error in the arguments, or the help that they request, and returns the exit code. `default` is the output
-/// format if the arguments do not have `--output json`.
-pub fn report_usage(error: &clap::Error, arguments: &[impl AsRef<OsStr>], default: OutputFormat) -> ExitCode {
-    if error.use_stderr() && (default == OutputFormat::Json || has_json_option(arguments)) {
-        return report(&Failure::Usage(usage_message(error)), OutputFormat::Json);
+/// Prints an error in the arguments, or the help that they request, and returns the exit code. `arguments` do not include
+/// the name of the program. `default` is the output format if they do not have `--output json`.
+pub fn report_usage(
+    mut error: clap::Error,
+    definition: &clap::Command,
+    arguments: &[impl AsRef<OsStr>],
+    default: OutputFormat,
+) -> ExitCode {
+    if error.use_stderr() {
+        if default == OutputFormat::Json || has_json_option(arguments) {
+            return report(&Failure::Usage(usage_message(&error)), OutputFormat::Json);
+        }
+        if let Some(tip) = find_tip(definition, arguments) {
+            return report(&Failure::Usage(tip.to_string()), OutputFormat::Text);
+        }
+        guesses::remove_misleading_suggestions(&mut error);
     }
     let _ = error.print();
     ExitCode::from(error.exit_code() as u8)
+}
+
+fn find_tip(definition: &clap::Command, arguments: &[impl AsRef<OsStr>]) -> Option<Tip> {
+    let words = arguments.iter().map(|argument| argument.as_ref().to_str().map(str::to_owned));
+    guesses::for_usage(definition, words.collect::<Option<_>>()?)
 }
 
 /// Whether the arguments have `--output json`. clap stops at the first invalid argument, which can precede this option.

@@ -6,10 +6,10 @@ use quorate_client::Client;
 
 use crate::command::Command;
 use crate::exit::Failure;
-use crate::global::{Freshness, Global};
+use crate::global::{Freshness, Global, OutputFormat};
 use crate::printer::Printer;
-use crate::report::{explain, report};
-use crate::{init, shell};
+use crate::report::{explain, print_message, report};
+use crate::{guesses, init, shell};
 
 /// Runs a command, prints its results or its failure, and returns the exit code.
 pub async fn run(command: Command, mut global: Global) -> ExitCode {
@@ -32,6 +32,9 @@ pub async fn run(command: Command, mut global: Global) -> ExitCode {
         }
         command @ (Command::Get(_) | Command::Ls(_) | Command::Stat(_) | Command::Tree(_)) => {
             read_with(global, async |client, printer| command.run(client, printer).await).await
+        }
+        Command::Create(create) => {
+            run_with(global, async |client, printer| create.run_alone(client, printer).await).await
         }
         Command::Shell(shell) => shell::run(shell, &global).await,
         Command::RunWithParent(command) => command.run().await,
@@ -79,5 +82,11 @@ pub async fn run_with(
     let failure = explain(&client, failure).await;
     // The buffered output is printed even if the command failed. Only the first failure is reported.
     let _ = printer.flush();
-    report(&failure, global.output)
+    let code = report(&failure, global.output);
+    if global.output == OutputFormat::Text
+        && let Some(tip) = guesses::after_failure(&failure)
+    {
+        print_message(format_args!("  {tip}"));
+    }
+    code
 }

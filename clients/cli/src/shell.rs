@@ -104,7 +104,7 @@ async fn execute_line(
     let Line { command, output: line_output } = match parse_or_help(words.clone()) {
         Ok(Some(line)) => line,
         Ok(None) => return Ok(Flow::Continue),
-        Err(error) => return Err(report_usage(&error, &words, output)),
+        Err(error) => return Err(report_usage(error, &Line::definition(), &words, output)),
     };
     let output = line_output.unwrap_or(output);
     let mut printer = Printer::stdout(output);

@@ -72,12 +72,16 @@ pub(crate) fn hex_dump(data: &[u8]) -> String {
     table
 }
 
-/// Formats a change on one line. Line breaks in data are escaped; binary data is shown by its size.
+/// Formats a change on one line. Line breaks in data are escaped; binary data is shown by its size. An event has
+/// previous data only if its watch has asked for it.
 pub(crate) fn event_line(event: &Event, with_data: bool) -> String {
-    let Event { kind, path, zxid, stat, data, .. } = event;
+    let Event { kind, path, zxid, stat, data, previous_data, .. } = event;
     let mut line = format!("{:<7} {path} zxid={} version={}", kind.as_str(), hex(*zxid), stat.version);
     if with_data {
         let _ = write!(line, " data={}", data.as_ref().map_or("null".to_owned(), data_on_a_line));
+    }
+    if let Some(previous) = previous_data {
+        let _ = write!(line, " previous={}", data_on_a_line(previous));
     }
     line
 }

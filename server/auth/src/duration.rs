@@ -8,7 +8,10 @@ use std::time::Duration;
 /// A message that shows the format.
 pub fn parse_duration(text: &str) -> Result<Duration, String> {
     let duration = quorate_text::duration::parse(text, &["s", "m", "h", "d"]).filter(|duration| !duration.is_zero());
-    duration.ok_or_else(|| format!("{text:?} is not a duration: write 90s, 15m, 1h or 7d"))
+    duration.ok_or_else(|| match text.parse::<u32>() {
+        Ok(number @ 1..) => format!("{text:?} has no unit: write {number}s for seconds, or for example 15m, 1h or 7d"),
+        Ok(0) | Err(_) => format!("{text:?} is not a duration: write 90s, 15m, 1h or 7d"),
+    })
 }
 
 #[cfg(test)]

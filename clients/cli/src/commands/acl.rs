@@ -8,7 +8,7 @@ use quorate_json::StatDocument;
 use quorate_json::acl::{self, AclEntryDocument};
 use serde::Serialize;
 
-use crate::acl_entries::{Issuers, is_stored_as, issuer_of};
+use crate::acl_entries::{is_stored_as, warn_of_unmatched};
 use crate::acl_rewrite::{INTERIM_NOTE, Subtree, Znode, borders_among, is_local, print_list, rehearse, set_in_order};
 use crate::document::ZnodeStatDocument;
 use crate::exit::Failure;
@@ -154,9 +154,7 @@ impl SetAcl {
             Err(error) if error.is_retryable() => return Err(error.into()),
             Err(_) => false,
         };
-        if self.acl.0.iter().any(|entry| issuer_of(&entry.scheme, &entry.id).is_some()) {
-            Issuers::read(client).await?.warn_of_missing(&self.acl.0);
-        }
+        warn_of_unmatched(client, &self.acl).await?;
         let warning = (was_protected && !self.acl.is_for_subtree()).then(|| {
             let remedy = "to change the ACL and keep the protection, use `quorate protect`";
             format!("warning: {} is no longer protected, so new znodes do not get its ACL; {remedy}", self.path)

@@ -3,6 +3,7 @@
 use clap::{Args, Parser, Subcommand};
 use quorate_client::{Call, Client, ops};
 
+use crate::acl_entries::warn_of_unmatched;
 use crate::commands::acl::SetAcl;
 use crate::commands::create::Create;
 use crate::commands::delete::Delete;
@@ -22,6 +23,7 @@ pub(crate) struct ChangeLine {
 pub(crate) enum Change {
     Create(Create),
     Set(Set),
+    #[command(visible_aliases = ["rm", "del"])]
     Delete(Delete),
     #[command(name = "setAcl", visible_alias = "set-acl")]
     SetAcl(SetAcl),
@@ -77,6 +79,15 @@ impl Change {
             Change::Set(set) => set.stat,
             Change::SetAcl(set) => set.stat,
             Change::Create(_) | Change::Delete(_) | Change::Check(_) => false,
+        }
+    }
+
+    /// Gives the warnings of the command with the same name.
+    pub(crate) async fn warn_of_mistakes(&self, client: &Client) -> Result<(), Failure> {
+        match self {
+            Change::Create(create) => create.warn_of_mistakes(client).await,
+            Change::SetAcl(set) => Ok(warn_of_unmatched(client, &set.acl).await?),
+            Change::Set(_) | Change::Delete(_) | Change::Check(_) => Ok(()),
         }
     }
 

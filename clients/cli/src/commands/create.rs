@@ -8,12 +8,13 @@ use quorate_client::{Acl, Call, Client, CreateMode, Created, SessionState, ops};
 use quorate_json::StatDocument;
 use tokio::signal::unix::{SignalKind, signal};
 
+use crate::acl_entries::warn_of_unmatched;
 use crate::commands::acl;
 use crate::document::ZnodeStatDocument;
 use crate::duration;
 use crate::exit::Failure;
 use crate::exposure::warn_if_open;
-use crate::input::DataInput;
+use crate::input::{DataInput, is_stdin_redirected};
 use crate::printer::Printer;
 use crate::report::print_message;
 
@@ -59,19 +60,26 @@ pub struct Create {
 
     /// Time to live without children and changes (500ms, 10s or 2m; a number without a unit is in milliseconds)
     #[arg(short, long, value_name = "TIME", value_parser = parse_ttl, conflicts_with = "ephemeral")]
-    ttl: Option<Duration>,
+    ttl: Option<Ttl>,
 
     /// Create missing parents
     #[arg(short, long)]
     parents: bool,
 }
 
+/// A time to live.
+#[derive(Clone, Copy, Debug)]
+struct Ttl {
+    time: Duration,
+    has_unit: bool,
+}
+
 /// Parses a time to live. A number without a unit is in milliseconds, as in zkCli.
-fn parse_ttl(text: &str) -> Result<Duration, String> {
+fn parse_ttl(text: &str) -> Result<Ttl, String> {
     match text.parse() {
         Ok(0) => Err("the time must be greater than 0".to_owned()),
-        Ok(milliseconds) => Ok(Duration::from_millis(milliseconds)),
-        Err(_) => duration::parse(text),
+        Ok(milliseconds) => Ok(Ttl { time: Duration::from_millis(milliseconds), has_unit: false }),
+        Err(_) => Ok(Ttl { time: duration::parse(text)?, has_unit: true }),
     }
 }
 
@@ -81,10 +89,35 @@ impl Create {
             (true, _, _, _) => CreateMode::Container,
             (_, true, _, false) => CreateMode::Ephemeral,
             (_, true, _, true) => CreateMode::EphemeralSequential,
-            (_, _, Some(ttl), false) => CreateMode::Ttl(ttl),
-            (_, _, Some(ttl), true) => CreateMode::TtlSequential(ttl),
+            (_, _, Some(ttl), false) => CreateMode::Ttl(ttl.time),
+            (_, _, Some(ttl), true) => CreateMode::TtlSequential(ttl.time),
             (_, _, None, false) => CreateMode::Persistent,
             (_, _, None, true) => CreateMode::PersistentSequential,
+        }
+    }
+
+    /// Runs the command as the only one of its process, whose standard input may therefore be meant as the data.
+    pub(crate) async fn run_alone(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
+        if !self.data.is_given() && !self.container && is_stdin_redirected() {
+            print_message(
+                "note: the znode gets null data; to take the data from standard input, add `-` after the path",
+            );
+        }
+        self.run(client, printer).await
+    }
+
+    /// Warns of options that probably do not mean what the user thinks.
+    pub(crate) async fn warn_of_mistakes(&self, client: &Client) -> Result<(), Failure> {
+        // The other options for times take such a number as seconds.
+        if let Some(Ttl { time, has_unit: false }) = self.ttl {
+            let number = time.as_millis();
+            print_message(format_args!(
+                "warning: the time to live is {number} milliseconds; write {number}s for seconds, or {number}ms"
+            ));
+        }
+        match self.acl.as_ref().or(self.acl_option.as_ref()) {
+            Some(acl) => Ok(warn_of_unmatched(client, acl).await?),
+            None => Ok(()),
         }
     }
 
@@ -92,6 +125,7 @@ impl Create {
         if !self.ephemeral {
             return self.run_on(client, printer).await;
         }
+        self.warn_of_mistakes(client).await?;
         // Reading standard input blocks the thread that keeps the session alive, so it comes first.
         let data = self.data.read()?;
         let session = client.open_session(SESSION_TIMEOUT).await?;
@@ -130,6 +164,7 @@ impl Create {
 
     /// Creates the znode and returns. An ephemeral znode belongs to the session of `client`.
     pub(crate) async fn run_on(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
+        self.warn_of_mistakes(client).await?;
         let created = self.build_call(client)?.await?;
         warn_if_open(client, &created.path).await;
         print(&created, printer)

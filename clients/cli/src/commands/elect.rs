@@ -45,7 +45,7 @@ pub struct Elect {
 
     /// Become a candidate again after the command has ended, leadership was lost or the session has expired, until
     /// interrupted
-    #[arg(short, long, requires = "exec")]
+    #[arg(short, long, requires = "command")]
     repeat: bool,
 
     /// Do not take part: print the leader's token and data, now and after each change; an empty line for no leader

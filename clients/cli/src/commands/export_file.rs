@@ -20,15 +20,11 @@ use super::export_tar;
 const TAR_HEADER_BYTES: u64 = 512;
 
 pub(super) const GZIP: &[u8] = b"\x1f\x8b";
+pub(super) const ZIP: &[u8] = b"PK\x03\x04";
 
 /// The first bytes of compressed files, and the commands that unpack them.
-const PACKED: [(&[u8], &str); 5] = [
-    (GZIP, "zcat"),
-    (b"\x28\xb5\x2f\xfd", "zstdcat"),
-    (b"\xfd7zXZ", "xzcat"),
-    (b"BZh", "bzcat"),
-    (b"PK\x03\x04", "unzip -p"),
-];
+const PACKED: [(&[u8], &str); 5] =
+    [(GZIP, "zcat"), (b"\x28\xb5\x2f\xfd", "zstdcat"), (b"\xfd7zXZ", "xzcat"), (b"BZh", "bzcat"), (ZIP, "unzip -p")];
 
 /// Recognizes the first line of an export.
 #[derive(Deserialize)]

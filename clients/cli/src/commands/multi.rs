@@ -135,6 +135,9 @@ impl Changes {
     /// Sends all changes as one multi: all of them are applied, or none.
     pub(crate) async fn apply(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
         let requested: Vec<RequestedChange> = self.0.iter().map(RequestedChange::of).collect();
+        for change in &self.0 {
+            change.warn_of_mistakes(client).await?;
+        }
         let mut multi = client.multi();
         for (index, change) in self.0.into_iter().enumerate() {
             let with_number = |failure| match failure {

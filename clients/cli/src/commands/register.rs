@@ -61,19 +61,19 @@ pub struct Register {
     grace: Duration,
 
     /// Time between the withdrawal and the signal to the command, in which callers learn that the instance is gone
-    #[arg(long, value_name = "TIME", value_parser = duration::parse_or_zero, requires = "exec")]
+    #[arg(long, value_name = "TIME", value_parser = duration::parse_or_zero, requires = "command")]
     drain: Option<Duration>,
 
     /// Go on when the servers refuse the instance, for example because a token has expired
     #[arg(long)]
     keep_trying: bool,
 
-    /// Run the command after `--`; without this option, stay registered until interrupted
+    /// Require a command after `--`, so that an empty variable in a script is an error
     #[arg(long, requires = "command")]
     exec: bool,
 
-    /// Command and its arguments
-    #[arg(last = true, value_name = "COMMAND", requires = "exec")]
+    /// Command and its arguments; without one, stay registered until interrupted
+    #[arg(last = true, value_name = "COMMAND")]
     command: Vec<OsString>,
 }
 
@@ -91,7 +91,8 @@ impl Register {
     pub(crate) async fn run(self, client: &Client) -> Result<(), Failure> {
         self.check_path(client).await?;
         let mut signals = Signals::new()?;
-        let mut child = self.exec.then(|| ChildProcess::start(&self.command, &[], self.grace, None)).transpose()?;
+        let has_command = !self.command.is_empty();
+        let mut child = has_command.then(|| ChildProcess::start(&self.command, &[], self.grace, None)).transpose()?;
         let mut instance = None;
         let mut end = tokio::select! {
             end = wait_for_end(&mut child, &mut signals) => end,

@@ -8,7 +8,7 @@ use quorate_json::MatchDocument;
 use crate::exit::Failure;
 use crate::printer::Printer;
 use crate::report::print_message;
-use crate::text::data_on_a_line;
+use crate::text::{count_of, data_on_a_line};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -68,6 +68,12 @@ impl Search {
         printer.flush()?;
         if matches.is_truncated() {
             print_message(format_args!("quorate: more znodes match: raise --limit above {} to see them", self.limit));
+        } else if matches.unreadable() > 0 {
+            let subtrees = count_of(matches.unreadable(), "subtree");
+            print_message(format_args!(
+                "quorate: not searched: {subtrees} whose top you may not read. If you may read a znode further down, \
+                 search from its path"
+            ));
         } else if !has_found && printer.is_terminal() {
             print_message(format_args!("no znode at or below {} contains {:?}", self.path, self.text));
         }

@@ -23,6 +23,7 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   quorate watch /app/config/port            one znode
   quorate watch -R /app --data              a subtree, with data
+  quorate watch -R /app --previous          with the last data of deleted znodes
   quorate watch -R /app --initial           present state, then changes
   quorate watch /app -R --count 1           exits after one change
   quorate watch -R / --output json | jq .   one JSON object on each line
@@ -39,7 +40,7 @@ on its standard input: one JSON object for each znode, as from `quorate tree
 --data --output json`. Changes during a run are combined into one more run.";
 
 /// Options that have no meaning with a command.
-const ONLY_FOR_EVENTS: [&str; 5] = ["children", "initial", "data", "from", "count"];
+const ONLY_FOR_EVENTS: [&str; 6] = ["children", "initial", "data", "previous", "from", "count"];
 
 #[derive(Args, Debug, Default)]
 pub struct Watch {
@@ -61,6 +62,10 @@ pub struct Watch {
     /// Print the data, too
     #[arg(short, long)]
     data: bool,
+
+    /// Print the data before each change or deletion, too
+    #[arg(short, long)]
+    previous: bool,
 
     /// Start after this txn, or after the change with this index in the txn
     #[arg(long, value_name = "ZXID[.INDEX]", value_parser = parse_position)]
@@ -135,6 +140,9 @@ impl Watch {
         }
         if self.data {
             watch = watch.with_data();
+        }
+        if self.previous {
+            watch = watch.with_previous_data();
         }
         let watch = watch.start();
         outage::reporting(&self.path, watch.health(), self.print_events(watch, printer)).await

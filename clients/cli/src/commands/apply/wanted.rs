@@ -13,7 +13,7 @@ use super::directory::child_of;
 use super::exclusions::Exclusions;
 use super::{Apply, archive, directory};
 use crate::commands::export_document::{Contents, DataLimit, ImportedZnode};
-use crate::commands::export_file::{self, GZIP};
+use crate::commands::export_file::{self, GZIP, ZIP};
 use crate::commands::export_tar::DATA;
 use crate::commands::import::source::{self, Source};
 use crate::exit::Failure;
@@ -96,9 +96,21 @@ fn below<'a>(top: &str, path: &'a str) -> &'a str {
 /// Also returns whether the file is an archive of ordinary files.
 fn read_file(file: &Path, limit: DataLimit<'_>, exclusions: &mut Exclusions) -> Result<(Contents, bool), String> {
     let (start, rest) = open(file).map_err(|error| format!("cannot read {}: {error}", file.display()))?;
+    if start.starts_with(ZIP) {
+        return Err(describe_zip(file));
+    }
     let (has_files, input) = (archive::has_files(&start), start.as_slice().chain(rest));
     let read = if has_files { archive::read(input, limit, exclusions) } else { export_file::read(input, limit) };
     Ok((read.map_err(|text| format!("{}: {text}", file.display()))?, has_files))
+}
+
+/// A pipe from `unzip`, which serves for a single export, would join the files and lose their names.
+fn describe_zip(file: &Path) -> String {
+    let archive = if file.as_os_str() == "-" { Path::new("FILE.zip") } else { file };
+    let directory = archive.with_extension("unzipped");
+    let (archive, directory) = (archive.to_string_lossy(), directory.to_string_lossy());
+    let unzip = shell_words::join(["unzip", &archive, "-d", &directory]);
+    format!("{} is a zip archive: unpack it with `{unzip}`, and apply {directory} instead", file.display())
 }
 
 /// Returns the first bytes and the rest, both unpacked.

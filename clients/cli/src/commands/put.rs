@@ -1,0 +1,99 @@
+//! The command `put`.
+
+use std::io::{self, IsTerminal as _};
+use std::path::Path;
+
+use bytes::Bytes;
+use clap::Args;
+use quorate_client::{Client, Error, Reason, Stat};
+use quorate_json::StatDocument;
+
+use crate::document::ZnodeStatDocument;
+use crate::exit::Failure;
+use crate::exposure::warn_if_open;
+use crate::input::DataInput;
+use crate::printer::Printer;
+use crate::report::print_message;
+
+pub(crate) const EXAMPLES: &str = "\
+Examples:
+  quorate put /app/config/port 8080
+  quorate put /app/cert < cert.pem     without DATA, reads standard input
+  quorate put /app/note ''             with empty data
+  quorate put /app/flags -- -verbose   with data that begins with a hyphen
+
+For a write with a condition, use `set`. For a znode with an ACL or a time to
+live, use `create`.";
+
+#[derive(Args, Debug)]
+pub struct Put {
+    /// Path of the znode
+    path: String,
+
+    #[command(flatten)]
+    data: DataInput,
+}
+
+struct Written {
+    is_created: bool,
+    stat: Stat,
+}
+
+impl Put {
+    pub(crate) fn reads_stdin(&self) -> bool {
+        !self.data.is_given() || self.data.reads_stdin()
+    }
+
+    pub(crate) async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
+        self.explain_input();
+        let data = self.data.or_stdin().read()?;
+        let Written { is_created, stat } = write(client, &self.path, data).await?;
+        if is_created {
+            warn_if_open(client, &self.path).await;
+        }
+        if printer.is_json() {
+            let stat = StatDocument::from(&stat);
+            printer.json(&ZnodeStatDocument { path: &self.path, created: Some(is_created), stat })?;
+        }
+        Ok(())
+    }
+
+    /// Prints a message where the command does something else than its user may expect.
+    fn explain_input(&self) {
+        if self.reads_stdin() && io::stdin().is_terminal() {
+            print_message("type the data, and end it with Ctrl-D");
+        }
+        // Consul and curl read the file.
+        if let Some(file) = self.data.data.as_deref().and_then(|data| data.strip_prefix('@'))
+            && Path::new(file).is_file()
+        {
+            let option = shell_words::join(["--file", file]);
+            print_message(format_args!("warning: the data is the text @{file}; for the file's content, use {option}"));
+        }
+    }
+}
+
+/// An upsert creates no parents, so the first znode below a new parent takes a second call.
+async fn write(client: &Client, path: &str, data: Option<Bytes>) -> Result<Written, Error> {
+    match upsert(client, path, data.clone()).await {
+        Err(error) if is_refused(&error, Reason::NoParent) => {}
+        written => return written,
+    }
+    match client.create(path, data.clone()).parents().await {
+        Ok(created) => Ok(Written { is_created: true, stat: created.stat }),
+        // Another client has created the znode since the first call.
+        Err(error) if is_refused(&error, Reason::NodeExists) => upsert(client, path, data).await,
+        Err(error) => Err(error),
+    }
+}
+
+async fn upsert(client: &Client, path: &str, data: Option<Bytes>) -> Result<Written, Error> {
+    let updated = client.set(path, data).upsert().await?;
+    Ok(Written { is_created: updated.created, stat: updated.stat })
+}
+
+/// Whether a write has failed for this reason, and can no longer take effect. If it still can, another write must not
+/// follow: the command would report success, and the first write could later replace a newer value.
+fn is_refused(error: &Error, reason: Reason) -> bool {
+    error.reason() == reason && !error.maybe_applied()
+}
