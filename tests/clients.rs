@@ -10,6 +10,7 @@ mod misfortunes;
 mod program;
 mod reports;
 mod rust_proxies;
+mod secure_cluster;
 mod shared_lock;
 mod slow_clients;
 mod vectors;

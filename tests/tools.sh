@@ -10,7 +10,7 @@ declare -A packages=(
     [java]="default-jdk-headless maven"
     [go]="golang-go"
     [ruby]="ruby ruby-grpc protobuf-compiler protobuf-compiler-grpc"
-    [browser]="chromium-headless-shell"
+    [browser]="chromium-headless-shell libnss3-tools"
     [fuzzer]="g++ xxd"
 )
 
@@ -39,7 +39,7 @@ declare -A tests_that_need=(
     [zookeeper-clients]='^compat::clients::(c|go|rust)_'
     [kerberos]='^compat::kerberos'
     [proxies]='work_through|::holders::.*prox|rust_proxies|^clients::vectors::'
-    [namespaces]='^compat::kerberos|^cluster::manual::|::(full_disk|small_volumes|libraries|namespaces)::|_a_pod_|when_the_disk_fills'
+    [namespaces]='^compat::kerberos|^cluster::(manual|init::steps)::|::(full_disk|small_volumes|libraries|namespaces)::|_a_pod_|when_the_disk_fills'
 )
 tests_that_need[namespaces]+='|::(slow_links|partial_partitions|vanished_hosts)::|trouble::full_disk|_on_hosts_|process_1'
 tests_that_need[namespaces]+='|::(recovery|recoveries|stray_disks)::'
@@ -54,7 +54,7 @@ probe() {
         # A Go that has this setting downloads the version that the library needs.
         go) [ -n "$(go env GOTOOLCHAIN)" ] ;;
         ruby) type protoc grpc_ruby_plugin && ruby -e 'require "grpc"' ;;
-        browser) type chromium-headless-shell || type chromium ;;
+        browser) type certutil && { type chromium-headless-shell || type chromium; } ;;
         apt) apt-cache show prometheus ;;
         namespaces) unshare -mn ip link add type veth || unshare --map-root-user -mn ip link add type veth ;;
         helm) type micromamba || type helm kustomize shellcheck ;;

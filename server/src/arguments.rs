@@ -8,7 +8,7 @@ use clap::{Arg, ArgMatches, Args, CommandFactory, FromArgMatches, Parser, Subcom
 use quorate_server::config::Settings;
 
 use crate::backups::OfflineExport;
-use crate::{backups, dev_cluster, gateway, import_zookeeper, logs, manuals, serve, token, zookeeper_cli};
+use crate::{backups, dev_cluster, gateway, import_zookeeper, init, logs, manuals, serve, token, zookeeper_cli};
 
 /// Quorate: a coordination service with ZooKeeper's model. Without a command it runs a server, as `quorate serve` does:
 /// with its data in ./quorate-data.
@@ -33,6 +33,8 @@ pub(crate) enum Command {
     /// Run a server: data in ./quorate-data, all APIs on loopback
     #[command(after_help = SERVE_EXAMPLES)]
     Serve(Box<Settings>),
+    /// Write the certificates, keys and configuration of a secure ensemble
+    Init(init::Init),
     /// Run several servers on this host, for development and tests
     DevCluster(dev_cluster::Options),
     /// Run the HTTP API as a separate process, for the servers given by --server
@@ -55,14 +57,23 @@ pub(crate) enum Command {
     Manuals(manuals::Command),
 }
 
+/// The commands that a new user needs, with which `--help` begins.
+const FIRST_STEPS: &str = "
+  quorate serve                  run a server; type the rest in another terminal
+  quorate put /app/color blue    write a value
+  quorate get /app/color         read it
+  quorate ls /app                list what is below a path
+  quorate watch -R /app          follow the changes there";
+
 /// Commands by topic, for `--help`.
 const COMMAND_GROUPS: [(&str, &[&str]); 10] = [
-    ("Servers", &["serve", "dev-cluster", "gateway"]),
+    ("Servers", &["serve", "dev-cluster", "init", "gateway"]),
     (
         "Znodes",
         &[
-            "create",
+            "put",
             "get",
+            "create",
             "set",
             "ls",
             "stat",
@@ -118,7 +129,7 @@ pub(crate) fn command_line() -> clap::Command {
 /// The template of `quorate --help`. It lists the commands by topic, which clap cannot do itself.
 fn help_template(cli: &clap::Command) -> String {
     let header = cli.get_styles().get_header();
-    let mut commands = String::new();
+    let mut commands = format!("{header}First steps:{header:#}{FIRST_STEPS}\n\n");
     for (topic, names) in COMMAND_GROUPS {
         commands.push_str(&format!("{header}{topic}:{header:#}\n"));
         for name in names {
@@ -137,7 +148,7 @@ fn help_template(cli: &clap::Command) -> String {
 /// Whether a command rejects a client option. The commands for tokens have two words, such as `token mint`.
 fn rejects(command: &str, option: &str) -> bool {
     match command {
-        "serve" | "dev-cluster" | "zookeeper-cli" => true,
+        "serve" | "dev-cluster" | "init" | "zookeeper-cli" => true,
         // The gateway is a client of its servers, but prints no results, serves all znodes, and has no token.
         "gateway" => ["output", "chroot", "token-file", "password-file", "tenant"].contains(&option),
         // These commands use all znodes, or none. If the options were ignored, a backup meant for a subtree would

@@ -2,12 +2,15 @@
 //! `quorate serve`. A process that ends is restarted only by SIGUSR1, so that users can try out the failure of a server.
 
 mod member;
+mod security;
 mod status_table;
 
+use std::ffi::OsString;
 use std::fs;
 use std::io::{self, IsTerminal, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
+use std::rc::Rc;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail, ensure};
@@ -18,6 +21,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::Instant;
 
 use self::member::{Member, Ports, log_file};
+use self::security::Security;
 use self::status_table::{Row, StatusTable};
 use crate::shutdown::Signals;
 
@@ -42,6 +46,7 @@ const SERVERS_MAX: u8 = 25;
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "Examples:
   quorate dev-cluster
+  quorate dev-cluster --secure                                 # with TLS, tokens and a tenant
   quorate dev-cluster --servers 5 --observers 2 --data-dir /tmp/five
   quorate dev-cluster --base-port 0 --print-addresses json     # for tests: free ports, addresses as JSON
 
@@ -54,6 +59,10 @@ pub(crate) struct Options {
     /// Number of observers
     #[arg(long, default_value_t = 0, value_name = "COUNT", value_parser = clap::value_parser!(u8).range(0..=10))]
     observers: u8,
+
+    /// Use TLS, require tokens, and create a sample tenant; prints how to sign in
+    #[arg(long)]
+    secure: bool,
 
     /// Directory for the data and the log output of the servers
     #[arg(long, default_value = "quorate-dev-cluster", value_name = "DIR")]
@@ -85,14 +94,14 @@ pub(crate) struct Options {
 pub(crate) async fn run(options: Options) -> anyhow::Result<()> {
     let mut signals = Signals::new().context("cannot listen for signals")?;
     let mut restarts = signal(SignalKind::user_defined1()).context("cannot listen for signals")?;
-    let mut members = start(&options)?;
+    let (mut members, security) = start(&options)?;
     let started = tokio::select! {
-        started = wait_until_serving(&mut members, &options.data_dir) => Some(started),
+        started = prepare(&mut members, &options.data_dir, security.as_deref()) => Some(started),
         _ = signals.next() => None,
     };
     let result = match started {
         Some(Ok(())) => {
-            print_addresses(&options, &members).context("cannot print the addresses")?;
+            print_addresses(&options, &members, security.as_deref()).context("cannot print the addresses")?;
             tokio::select! {
                 result = show_status(&options, &mut members, &mut restarts) => result,
                 _ = signals.next() => Ok(()),
@@ -111,7 +120,7 @@ pub(crate) async fn run(options: Options) -> anyhow::Result<()> {
 }
 
 /// Starts all servers. They continue with the data in the directory, if there is any.
-fn start(options: &Options) -> anyhow::Result<Vec<Member>> {
+fn start(options: &Options) -> anyhow::Result<(Vec<Member>, Option<Rc<Security>>)> {
     let count = options.servers + options.observers;
     ensure!(count <= SERVERS_MAX, "{count} servers are too many: the maximum is {SERVERS_MAX}");
     let dir = &options.data_dir;
@@ -135,13 +144,28 @@ fn start(options: &Options) -> anyhow::Result<Vec<Member>> {
     let list = ports.iter().enumerate().map(member).collect::<Vec<_>>().join(",");
     // The path makes the name of the ensemble unique on this host.
     let path = fs::canonicalize(dir).with_context(|| format!("cannot find {}", dir.display()))?;
-    let ensemble =
-        [["--member".to_owned(), list], ["--cluster-name".to_owned(), format!("dev-cluster {}", path.display())]];
+    let name = format!("dev-cluster {}", path.display());
+    let mut server_options: Vec<OsString> = ["--member", &list, "--cluster-name", &name].map(OsString::from).into();
+    let security = set_up_security(options)?.map(Rc::new);
+    server_options.extend(security.iter().flat_map(|security| security.server_options()));
+    server_options.extend(options.serve.iter().map(OsString::from));
     let start = |(index, ports): (usize, &Ports)| {
         let id = u8::try_from(index + 1).context("too many servers")?;
-        Member::start(id, *ports, dir, ensemble.as_flattened(), &options.serve)
+        Member::start(id, *ports, dir, &server_options, security.clone())
     };
-    ports.iter().enumerate().map(start).collect()
+    let members = ports.iter().enumerate().map(start).collect::<anyhow::Result<_>>()?;
+    Ok((members, security))
+}
+
+/// Returns `None` without `--secure`.
+fn set_up_security(options: &Options) -> anyhow::Result<Option<Security>> {
+    if options.secure {
+        return Security::set_up(&options.data_dir).map(Some);
+    }
+    if Security::is_set_up(&options.data_dir) {
+        print_message("warning: this ensemble has run with --secure; without that, it has neither TLS nor tokens");
+    }
+    Ok(None)
 }
 
 /// Counts the servers that have data in a directory.
@@ -204,6 +228,16 @@ fn consecutive_ports<const COUNT: usize>(base: u16, index: u8) -> anyhow::Result
     Ok(std::array::from_fn(|next| first + next as u16))
 }
 
+/// Waits until users can begin.
+async fn prepare(members: &mut [Member], dir: &Path, security: Option<&Security>) -> anyhow::Result<()> {
+    wait_until_serving(members, dir).await?;
+    if let Some(security) = security {
+        let grpc: Vec<SocketAddr> = members.iter().map(|member| member.addresses().grpc).collect();
+        security.prepare_users(&grpc).await?;
+    }
+    Ok(())
+}
+
 /// Waits until all servers serve requests.
 async fn wait_until_serving(members: &mut [Member], dir: &Path) -> anyhow::Result<()> {
     let deadline = Instant::now() + START_MAX;
@@ -241,7 +275,7 @@ async fn poll(members: &mut [Member]) -> Vec<Row> {
     futures_util::future::join_all(members.iter_mut().map(Member::poll)).await
 }
 
-fn print_addresses(options: &Options, members: &[Member]) -> anyhow::Result<()> {
+fn print_addresses(options: &Options, members: &[Member], security: Option<&Security>) -> anyhow::Result<()> {
     let mut out = io::stdout().lock();
     match options.print_addresses {
         PrintAddresses::None => {}
@@ -260,11 +294,18 @@ fn print_addresses(options: &Options, members: &[Member]) -> anyhow::Result<()> 
             for member in members {
                 writeln!(out, "  {member}")?;
             }
-            let grpc: Vec<String> = members.iter().map(|member| member.addresses().grpc.to_string()).collect();
-            writeln!(out, "\nTry:\n  export QUORATE_SERVER={}", grpc.join(","))?;
-            writeln!(out, "  quorate create /greeting hello && quorate get /greeting")?;
+            if let Some(security) = security {
+                write!(out, "\n{}", security.instructions(members[0].addresses().http))?;
+            } else {
+                let grpc: Vec<String> = members.iter().map(|member| member.addresses().grpc.to_string()).collect();
+                writeln!(out, "\nTry:\n  export QUORATE_SERVER={}", grpc.join(","))?;
+                writeln!(out, "  quorate create /greeting hello && quorate get /greeting")?;
+            }
             // With 1 or 2 voters, there is no majority without the leader.
             if options.servers >= 3 {
+                if security.is_some() {
+                    writeln!(out, "\nTo try a failure:")?;
+                }
                 writeln!(out, "  kill -9 the leader's process: the others continue")?;
                 writeln!(out, "  kill -USR1 {}: starts the servers that have ended again", std::process::id())?;
             }

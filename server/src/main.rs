@@ -11,6 +11,7 @@ mod backups;
 mod dev_cluster;
 mod gateway;
 mod import_zookeeper;
+mod init;
 mod krb5_conf;
 mod logs;
 mod manuals;
@@ -47,10 +48,14 @@ fn main() -> ExitCode {
     let arguments: Vec<_> = std::env::args_os().collect();
     let (command, client) = match parse_arguments(arguments.iter().cloned()) {
         Ok(parsed) => parsed,
-        Err(error) => return quorate_cli::report_usage(&error, &arguments, OutputFormat::Text),
+        Err(error) => {
+            let after_program = arguments.get(1..).unwrap_or_default();
+            return quorate_cli::report_usage(error, &command_line(), after_program, OutputFormat::Text);
+        }
     };
     match command {
         Command::Serve(settings) => serve::serve(*settings),
+        Command::Init(init) => init.run(),
         Command::DevCluster(options) => run_dev_cluster(options),
         Command::Gateway(options) => run_gateway(options, client),
         Command::Client(command) if command.is_benchmark() => run_benchmark(quorate_cli::run(command, client)),

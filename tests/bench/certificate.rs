@@ -6,6 +6,7 @@ use std::process::Command;
 use std::sync::Arc;
 
 use quorate_client::Tls;
+use quorate_tests::harness::quorate_command;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
@@ -17,6 +18,7 @@ use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 pub(crate) struct Certificate {
     pub(crate) cert: String,
     pub(crate) key: String,
+    ca: String,
     pub(crate) connector: TlsConnector,
 }
 
@@ -29,11 +31,23 @@ impl Certificate {
                        -addext basicConstraints=CA:FALSE";
         let created = Command::new("openssl").args(request.split(' ')).args(["-out", &cert, "-keyout", &key]).output();
         assert!(created.expect("openssl is installed").status.success());
+        Certificate::of_files(cert.clone(), key, cert)
+    }
+
+    /// With an ECDSA key, as `quorate init` writes it.
+    pub(crate) fn create_with_init(dir: &Path) -> Certificate {
+        let created = quorate_command().args(["init", "127.0.0.1", "--dir"]).arg(dir).output().unwrap();
+        assert!(created.status.success(), "{created:?}");
+        let file = |name| dir.join("hosts/127.0.0.1").join(name).display().to_string();
+        Certificate::of_files(file("server.pem"), file("server.key"), file("ca.pem"))
+    }
+
+    fn of_files(cert: String, key: String, ca: String) -> Certificate {
         let mut roots = RootCertStore::empty();
-        roots.add(CertificateDer::from_pem_file(&cert).unwrap()).unwrap();
+        roots.add(CertificateDer::from_pem_file(&ca).unwrap()).unwrap();
         let mut config = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
         config.resumption = Resumption::disabled();
-        Certificate { cert, key, connector: Arc::new(config).into() }
+        Certificate { cert, key, ca, connector: Arc::new(config).into() }
     }
 
     /// The arguments of a server with TLS at each API.
@@ -42,7 +56,7 @@ impl Certificate {
     }
 
     pub(crate) fn client_settings(&self) -> Tls {
-        Tls::new().ca_file(&self.cert)
+        Tls::new().ca_file(&self.ca)
     }
 
     /// Performs a full handshake.

@@ -41,7 +41,7 @@ pub(crate) async fn measure(plan: &Plan, table: &mut Table) {
 
 async fn measure_crowd(plan: &Plan, name: &str, [streams, watches]: [usize; 2], is_secure: bool, table: &mut Table) {
     let dir = tempfile::tempdir_in(&plan.dir).unwrap();
-    let certificate = is_secure.then(|| Certificate::create(dir.path()));
+    let certificate = is_secure.then(|| Certificate::create_with_init(dir.path()));
     let (auth_file, token) = is_secure.then(|| create_issuer(dir.path())).unzip();
     let mut arguments = vec!["--process-memory-limit", "2GiB"];
     arguments.extend(certificate.iter().flat_map(Certificate::arguments));
@@ -107,9 +107,7 @@ async fn measure_crowd(plan: &Plan, name: &str, [streams, watches]: [usize; 2], 
     assert_eq!((tally.events, writer.newest_zxid() >> 32), expected, "the events and the epoch");
     // They follow from a move that outlasts the history, so they depend on the speed of the machine.
     table.add_at_most(&format!("{name}: resets"), 0.0, tally.resets as f64, "subscribers", "");
-    // With TLS, the server has to sign a handshake for each connection.
-    let seconds_max = if is_secure { 45.0 } else { 30.0 };
-    table.add_at_most(&format!("{name}: current at a second observer"), seconds_max, took, "s", &note);
+    table.add_at_most(&format!("{name}: current at a second observer"), 30.0, took, "s", &note);
     let peak = (ensemble.server(OBSERVERS[1]).stats().peak_bytes >> 20) as f64;
     table.add_at_most(
         &format!("{name}: peak memory there"),

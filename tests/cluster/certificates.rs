@@ -20,7 +20,7 @@ struct Files(TempDir);
 impl Files {
     fn create() -> Files {
         let files = Files(tempfile::tempdir().unwrap());
-        files.follow("production.md", "### 1. Create the certificates", "\n#");
+        files.follow("tls.md", "## Your own CA", "\n#");
         files.follow("tls.md", "## TLS for clients", "$ quorate");
         files
     }

@@ -1,5 +1,4 @@
-//! The commands and programs of the README, the tutorial and the page on production run as they are printed, with the
-//! default ports.
+//! The commands and programs of the README and the tutorial run as they are printed, with the default ports.
 //!
 //! In the output on a page, `...` stands for any text. A block of `text` without a drawing is further output of a program
 //! that keeps running. A block of `python` names its file in its first line.
@@ -11,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
 use quorate_tests::harness::{
-    enter_own_network, is_in_own_network, remove_settings, replace_file, server_binary, wait, wait_for_exit,
+    enter_own_network, is_in_own_network, remove_settings, server_binary, wait, wait_for_exit,
 };
 use regex::{Captures, Regex};
 
@@ -86,7 +85,7 @@ impl Reader {
         let pid = Regex::new(PID).unwrap();
         let command = pid.replace(command, |shown: &Captures<'_>| self.pids[&shown[0]].clone());
         let is_one_of = |parts: &[&str]| parts.iter().any(|part| command.contains(part));
-        if command.starts_with("export ") {
+        if command.starts_with("export ") || command.starts_with(". ") {
             self.setup += &format!("{command}\n");
         } else if is_one_of(&KEEP_RUNNING) {
             let (terminal, expected) = (self.open(&command), pattern(printed));
@@ -105,12 +104,6 @@ impl Reader {
                 is_as_printed
             });
         }
-    }
-
-    /// Runs commands that have to succeed, with any output.
-    fn run_once(&self, commands: &str) {
-        let mut terminal = self.open(commands);
-        assert!(wait_for_exit(&mut terminal.shell).success(), "{}", terminal.text());
     }
 
     fn open(&self, command: &str) -> Terminal {
@@ -139,7 +132,11 @@ fn readme_works_as_printed() {
     let mut reader = Reader::new(dir.path());
     // What `cargo run` starts, after a build that is too slow for a test.
     reader.run("quorate serve", "serves; data is in quorate-data");
-    reader.follow(include_str!("../../README.md"));
+    let (with_one_server, with_tenants) = include_str!("../../README.md").split_once("stop the server first").unwrap();
+    reader.follow(with_one_server);
+    reader.running.clear();
+    wait::until_blocking("the end of the server", || std::net::TcpListener::bind("127.0.0.1:7180").is_ok());
+    reader.follow(with_tenants);
 }
 
 #[test]
@@ -179,55 +176,4 @@ fn tutorial_works_as_printed() {
         wait_for_exit(&mut terminal.shell);
         assert!(!terminal.text().contains("Traceback"), "{}", terminal.text());
     }
-}
-
-/// Stands in for three hosts, as the page says for a rehearsal: each is a directory with a loopback address of its own.
-const HOSTS: &str = r#"
-scp() {
-    local home="${!#%.example:}"
-    mkdir -p $home/{etc,var/lib,var/log}/quorate && cp "${@:1:$#-1}" $home
-    sed -i "s|0.0.0.0|127.0.0.$(tr abc 123 <<< $home)|; s|= \"/|= \"$PWD/$home/|; 1i zookeeper = 'none'" $home/quorate.toml
-}
-sudo() { eval "$(sed "s|-[ug] quorate||; s| /etc| $PWD/etc|" <<< "$*")"; }
-systemctl() { quorate serve --config etc/quorate/quorate.toml > log 2>&1 & }
-trap 'kill $(jobs -p)' EXIT
-export no_proxy='*'
-"#;
-
-/// What a service with an ordinary token tries afterwards.
-const MISCHIEF: &str = r#"
-quorate create /open-team
-quorate tenant create shop
-limits=/zookeeper/quota/future/zookeeper_limits
-for attempt in 'protect /' 'setAcl / auth::cdrwa' 'setAcl /zookeeper/quota auth::cdrwa' 'setquota -N 1 /open-team' \
-    "create -p "{$limits,${limits/future/alice},${limits/future/tenants}}" countHardLimit=1" 'get /alice/greeting'; do
-    QUORATE_TOKEN=$(cat billing.token) quorate $attempt && exit 1 || [ $? = 5 ]
-done
-QUORATE_TOKEN=$(cat billing.token) quorate protect /billing
-quorate setquota -N 100 /billing
-QUORATE_TOKEN=$(cat backup.token) quorate backup second.snapshot
-openssl verify -x509_strict -CAfile ca.pem server.pem
-"#;
-
-#[test]
-fn steps_for_production_keep_ordinary_tokens_from_backups_and_quotas() {
-    let Some(()) = enter_own_network(vec![()], 1) else { return };
-    let dir = tempfile::tempdir().unwrap();
-    fs::write(dir.path().join("hosts"), "127.0.0.1 a.example\n127.0.0.2 b.example\n127.0.0.3 c.example\n").unwrap();
-    replace_file("/etc/hosts", &dir.path().join("hosts"));
-    let (page, _) = include_str!("../../docs/operating/production.md").split_once("## Alerts").unwrap();
-    let command = Regex::new(r"(?m)^\$ (.*<<'END'\n(?s:.*?)\nEND\n|(?:.*\\\n)*.*\n)").unwrap();
-    let mut script = format!("set -e{HOSTS}");
-    for block in page.split("```").skip(1).step_by(2) {
-        let commands: String = command.captures_iter(block).map(|found| found[1].to_owned()).collect();
-        if !commands.contains("systemctl") {
-            script += &commands;
-            continue;
-        }
-        for (id, host) in (1..).zip(["a", "b", "c"]) {
-            script += &format!("cd {host}\n{}cd ..\n", commands.replace("server_id = 1", &format!("server_id = {id}")));
-        }
-        script += "for host in a b c; do until curl -sf http://$host.example:7183/readyz; do sleep 0.1; done; done\n";
-    }
-    Reader::new(dir.path()).run_once(&(script + MISCHIEF));
 }

@@ -1,17 +1,20 @@
 //! `Member`: one server process of a development ensemble.
 
+use std::ffi::OsString;
 use std::fmt;
 use std::fs::File;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
+use std::rc::Rc;
 use std::time::Duration;
 
 use anyhow::Context;
-use quorate_client::Client;
+use quorate_client::{Client, Error, Reason, Status};
 use serde::Serialize;
 use tokio::process::{Child, Command};
 
+use super::security::Security;
 use super::status_table::{Condition, Row};
 
 /// Timeout of a status request.
@@ -26,6 +29,7 @@ pub(crate) struct Member {
     command: Command,
     child: Child,
     client: Client,
+    security: Option<Rc<Security>>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -53,8 +57,8 @@ impl Member {
         id: u8,
         ports: Ports,
         dir: &Path,
-        ensemble_options: &[String],
-        user_options: &[String],
+        server_options: &[OsString],
+        security: Option<Rc<Security>>,
     ) -> anyhow::Result<Member> {
         let Ports { http, grpc, peer, zookeeper } = ports;
         let [http, grpc, peer, zookeeper] =
@@ -70,21 +74,16 @@ impl Member {
             .args(["--zookeeper", &zookeeper.to_string()])
             .arg("--data-dir")
             .arg(dir.join(id.to_string()))
-            .args(ensemble_options)
-            .args(user_options)
+            .args(server_options)
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
             .stderr(stderr.with_context(|| format!("cannot write {}", log.display()))?)
             // Ctrl-C in the terminal must reach this process only: it stops the servers in order.
             .process_group(0);
+        let client = status_client(grpc, security.as_deref())?;
         let (child, pid) = spawn(&mut command, id)?;
-        let client = Client::builder()
-            .addresses([grpc.to_string()])
-            .request_timeout(STATUS_TIMEOUT)
-            .connect_timeout(STATUS_TIMEOUT)
-            .fail_fast(true)
-            .build();
-        Ok(Member { addresses: Addresses { server_id: id, pid, http, grpc, peer, zookeeper }, command, child, client })
+        let addresses = Addresses { server_id: id, pid, http, grpc, peer, zookeeper };
+        Ok(Member { addresses, command, child, client, security })
     }
 
     pub(super) fn restart_if_ended(&mut self) -> anyhow::Result<()> {
@@ -102,12 +101,26 @@ impl Member {
     pub(super) async fn poll(&mut self) -> Row {
         let condition = match self.child.try_wait() {
             Ok(Some(status)) => Condition::Ended(describe_exit(status)),
-            Ok(None) | Err(_) => match self.client.status().timeout(STATUS_TIMEOUT).send().await {
+            Ok(None) | Err(_) => match self.status().await {
                 Ok(status) => Condition::Responsive(Box::new(status)),
                 Err(_) => Condition::Unresponsive,
             },
         };
         Row { server: self.addresses.server_id, condition }
+    }
+
+    /// If the server refuses the operator's token, which lasts an hour, asks again with a new one.
+    async fn status(&mut self) -> Result<Status, Error> {
+        let status = self.client.status().await;
+        let is_refused = status.as_ref().is_err_and(|error| error.reason() == Reason::AuthFailed);
+        if is_refused
+            && self.security.is_some()
+            && let Ok(client) = status_client(self.addresses.grpc, self.security.as_deref())
+        {
+            self.client = client;
+            return self.client.status().await;
+        }
+        status
     }
 
     /// Stops the server. Kills its process if that takes longer than [`STOP_TIMEOUT`].
@@ -127,7 +140,20 @@ impl Member {
 impl fmt::Display for Member {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Addresses { server_id, pid, http, grpc, zookeeper, .. } = self.addresses;
-        write!(f, "server {server_id}  HTTP http://{http}  gRPC {grpc}  ZooKeeper {zookeeper}  pid {pid}")
+        let scheme = if self.security.is_some() { "https" } else { "http" };
+        write!(f, "server {server_id}  HTTP {scheme}://{http}  gRPC {grpc}  ZooKeeper {zookeeper}  pid {pid}")
+    }
+}
+
+fn status_client(grpc: SocketAddr, security: Option<&Security>) -> anyhow::Result<Client> {
+    let builder = Client::builder()
+        .addresses([grpc.to_string()])
+        .request_timeout(STATUS_TIMEOUT)
+        .connect_timeout(STATUS_TIMEOUT)
+        .fail_fast(true);
+    match security {
+        Some(security) => Ok(security.as_operator(builder)?.build()),
+        None => Ok(builder.build()),
     }
 }
 

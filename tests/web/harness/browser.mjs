@@ -37,10 +37,10 @@ export async function serveEmptyPages(t, script = "") {
   return `http://127.0.0.1:${pages.address().port}`;
 }
 
-/** Starts a browser, which is closed at the end of the test `t`. */
-export async function launch(t) {
+/** Starts a browser, which is closed at the end of the test `t`. `options` are those of Playwright. */
+export async function launch(t, options = {}) {
   // Chromium's sandbox does not work for root, the usual user of a container. The tests load only their own pages.
-  const browser = await chromium.launch({ executablePath: findChromium(), args: ["--no-sandbox"] });
+  const browser = await chromium.launch({ executablePath: findChromium(), args: ["--no-sandbox"], ...options });
   t.after(() => browser.close());
   return browser;
 }

@@ -162,11 +162,15 @@ export async function listen(t, handler) {
   return `http://127.0.0.1:${server.address().port}`;
 }
 
-/** A proxy that serves a gateway below `prefix`, and nothing else. Returns the gateway's new URL. */
-export async function proxyBelow(t, prefix, base) {
+/**
+ * A proxy that serves a gateway below `prefix`, and nothing else. It replaces the headers in `replaced`. Returns the
+ * gateway's new URL.
+ */
+export async function proxyBelow(t, prefix, base, replaced = {}) {
   const origin = await listen(t, (incoming, outgoing) => {
     if (!incoming.url.startsWith(`${prefix}/`)) return outgoing.writeHead(404).end();
-    const { method, headers } = incoming;
+    const { method } = incoming;
+    const headers = { ...incoming.headers, ...replaced };
     const forwarded = request(base + incoming.url.slice(prefix.length), { method, headers }, (response) => {
       response.on("error", () => outgoing.destroy()).pipe(outgoing.writeHead(response.statusCode, response.headers));
     });

@@ -220,7 +220,7 @@ export class Ensemble {
   #process = new Process();
 
   /** Starts three servers, each with the options in `args`. Only impatient ones take a short silence for a failure. */
-  static async start(t, { args = [], isImpatient = false } = {}) {
+  static async start(t, { args = [], isImpatient = false, isSecure = false } = {}) {
     if (!isImpatient) args = [...args, ...PATIENT];
     const ensemble = new Ensemble();
     t.after(async () => {
@@ -239,9 +239,15 @@ export class Ensemble {
       "data",
       `--base-port=${port}`,
       `--zookeeper-port=${port + 3}`,
+      ...(isSecure ? ["--secure"] : []),
     ];
     await ensemble.#process.start(ensemble.#home, [...command, ...PRINT_ADDRESSES, "--", ...args]);
     return ensemble;
+  }
+
+  /** The path of a file in the command's data directory. */
+  file(name) {
+    return join(this.#home, "data", name);
   }
 
   /** The servers, as printed by `--print-addresses json`. */

@@ -1,0 +1,174 @@
+//! `Authority`: the certificate authority (CA) of an ensemble, which signs a certificate for each host.
+//!
+//! Keys are ECDSA with the curve P-256. Every TLS library and browser accepts it, and a server signs a handshake with it
+//! many times faster than with RSA, which matters when all subscribers of a failed server arrive at once.
+
+use std::net::IpAddr;
+use std::path::Path;
+use std::time::{Duration, SystemTime};
+
+use anyhow::{Context as _, bail, ensure};
+use rcgen::{
+    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
+    KeyUsagePurpose, PublicKeyData, SubjectPublicKeyInfo,
+};
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
+use x509_cert::Certificate;
+use x509_cert::der::{Decode as _, Encode as _};
+use x509_cert::ext::pkix::SubjectAltName;
+use x509_cert::ext::pkix::name::GeneralName;
+
+use super::host::Host;
+
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+
+const CA_LIFETIME: Duration = DAY.saturating_mul(3650);
+const HOST_LIFETIME: Duration = DAY.saturating_mul(365);
+
+/// Certificates are dated back by this time, so that a host whose clock is behind accepts them at once.
+const BACKDATING: Duration = Duration::from_secs(60 * 60);
+
+pub(super) struct Authority {
+    issuer: Issuer<'static, KeyPair>,
+    expires: SystemTime,
+}
+
+/// A certificate in PEM.
+pub(super) struct Issued {
+    pub(super) pem: String,
+    pub(super) expires: SystemTime,
+}
+
+/// What a renewal takes over from the certificate of a host.
+pub(super) struct HostCertificate {
+    pub(super) public_key: SubjectPublicKeyInfo,
+    pub(super) names: Vec<Host>,
+    pub(super) expires: SystemTime,
+}
+
+pub(super) fn generate_key() -> anyhow::Result<KeyPair> {
+    KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).context("cannot generate a key")
+}
+
+impl Authority {
+    /// Creates a CA. Also returns its certificate in PEM.
+    pub(super) fn generate() -> anyhow::Result<(Authority, String)> {
+        let key = generate_key()?;
+        let expires = SystemTime::now() + CA_LIFETIME;
+        // Clients look up an issuer by its name, so a client that trusts two ensembles needs two names.
+        let suffix = getrandom::u32().context("cannot generate random numbers")?;
+        let mut params = common_params(&format!("Quorate CA {suffix:08x}"), expires)?;
+        params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+        params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+        let certificate = params.self_signed(&key).context("cannot sign the certificate of the CA")?;
+        Ok((Authority { issuer: Issuer::new(params, key), expires }, certificate.pem()))
+    }
+
+    /// Reads a CA. While a CA is being replaced, the file has several certificates, and the key selects one of them.
+    pub(super) fn read(certificate_file: &Path, key_file: &Path) -> anyhow::Result<Authority> {
+        let cannot_use_key = || format!("cannot use the key of the CA, {}", key_file.display());
+        let key = quorate_text::read_to_string(key_file).with_context(cannot_use_key)?;
+        let key = KeyPair::from_pem(&key).with_context(cannot_use_key)?;
+        for (der, certificate) in read_certificates(certificate_file)? {
+            if public_key_of(&certificate)? != key.subject_public_key_info() {
+                continue;
+            }
+            let expires = expiry_of(&certificate);
+            ensure!(expires > SystemTime::now(), "the CA in {} has expired: replace it", certificate_file.display());
+            let issuer = Issuer::from_ca_cert_der(&der, key);
+            let issuer = issuer.with_context(|| format!("cannot use the CA in {}", certificate_file.display()))?;
+            return Ok(Authority { issuer, expires });
+        }
+        bail!("{} is not the key of a certificate in {}", key_file.display(), certificate_file.display())
+    }
+
+    pub(super) fn key_pem(&self) -> String {
+        self.issuer.key().serialize_pem()
+    }
+
+    /// Signs a certificate for a host with these names. It ends no later than the CA does.
+    pub(super) fn issue(&self, names: &[Host], key: &impl PublicKeyData) -> anyhow::Result<Issued> {
+        let expires = self.expires.min(SystemTime::now() + HOST_LIFETIME);
+        // Clients look only at the alternative names, and a common name is too short for some host names.
+        let mut params = common_params("Quorate server", expires)?;
+        let mut names: Vec<String> = names.iter().map(Host::to_string).collect();
+        names.sort();
+        names.dedup();
+        params.subject_alt_names = CertificateParams::new(names)?.subject_alt_names;
+        params.is_ca = IsCa::ExplicitNoCa;
+        params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+        // A server is a client of the other servers.
+        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
+        // Strict verifiers, such as that of Python 3.13, require it.
+        params.use_authority_key_identifier_extension = true;
+        let certificate = params.signed_by(key, &self.issuer).context("cannot sign a certificate")?;
+        Ok(Issued { pem: certificate.pem(), expires })
+    }
+}
+
+fn common_params(common_name: &str, expires: SystemTime) -> anyhow::Result<CertificateParams> {
+    let mut params = CertificateParams::default();
+    params.distinguished_name = DistinguishedName::new();
+    params.distinguished_name.push(DnType::CommonName, common_name);
+    params.not_before = (SystemTime::now() - BACKDATING).into();
+    params.not_after = expires.into();
+    // By default, the number follows from the key, which a renewal keeps. Browsers refuse a number that repeats.
+    let mut serial_number = [0; 16];
+    getrandom::fill(&mut serial_number).context("cannot generate random numbers")?;
+    params.serial_number = Some(serial_number.to_vec().into());
+    Ok(params)
+}
+
+impl HostCertificate {
+    pub(super) fn read(file: &Path) -> anyhow::Result<HostCertificate> {
+        let certificates = read_certificates(file)?;
+        let (_, certificate) =
+            certificates.first().with_context(|| format!("{} has no certificate", file.display()))?;
+        HostCertificate::of(certificate).with_context(|| format!("cannot use the certificate in {}", file.display()))
+    }
+
+    fn of(certificate: &Certificate) -> anyhow::Result<HostCertificate> {
+        let extension = certificate.tbs_certificate().get_extension::<SubjectAltName>()?;
+        let alternatives = extension.map(|(_, SubjectAltName(names))| names).unwrap_or_default();
+        let names: Option<Vec<Host>> = alternatives.iter().map(host_in).collect();
+        Ok(HostCertificate {
+            public_key: SubjectPublicKeyInfo::from_der(&public_key_of(certificate)?)?,
+            names: names.context("it has an alternative name that is neither a host name nor an IP address")?,
+            expires: expiry_of(certificate),
+        })
+    }
+}
+
+fn host_in(name: &GeneralName) -> Option<Host> {
+    match name {
+        GeneralName::DnsName(name) => name.as_str().parse().ok(),
+        GeneralName::IpAddress(octets) => {
+            let v4 = <[u8; 4]>::try_from(octets.as_bytes()).map(IpAddr::from);
+            let v6 = <[u8; 16]>::try_from(octets.as_bytes()).map(IpAddr::from);
+            v4.or(v6).ok().map(Host::Address)
+        }
+        _ => None,
+    }
+}
+
+fn read_certificates(file: &Path) -> anyhow::Result<Vec<(CertificateDer<'static>, Certificate)>> {
+    let cannot_read = || format!("cannot read the certificate in {}", file.display());
+    let text = quorate_text::read(file).with_context(cannot_read)?;
+    let mut certificates = Vec::new();
+    for der in CertificateDer::pem_slice_iter(&text) {
+        let der = der.with_context(cannot_read)?;
+        let certificate = Certificate::from_der(&der).with_context(cannot_read)?;
+        certificates.push((der, certificate));
+    }
+    Ok(certificates)
+}
+
+/// Returns the public key in DER.
+fn public_key_of(certificate: &Certificate) -> anyhow::Result<Vec<u8>> {
+    Ok(certificate.tbs_certificate().subject_public_key_info().to_der()?)
+}
+
+fn expiry_of(certificate: &Certificate) -> SystemTime {
+    certificate.tbs_certificate().validity().not_after.to_system_time()
+}

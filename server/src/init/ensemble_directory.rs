@@ -1,0 +1,285 @@
+//! `EnsembleDirectory`: the directory with the files of all hosts and of the operator.
+//!
+//! ```text
+//! hosts/a.example/   quorate.toml  server.pem  server.key  ca.pem  auth.toml  local.pub
+//! hosts/b.example/   ..
+//! operator/          ca.pem  ca.key  local.key  local.pub  settings.sh
+//! ```
+//!
+//! Invariant: no file is lost, and a failure leaves no half result. So all new files are first written to a temporary
+//! directory inside this one, and only then moved to their places. The files themselves are the only record of the
+//! ensemble, because the user may edit them.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+
+use anyhow::{Context as _, bail, ensure};
+use quorate_types::ServerId;
+use tempfile::TempDir;
+
+use super::authority::HostCertificate;
+use super::configuration::Configuration;
+use super::host::{self, Host};
+use super::host_directory::HostDirectory;
+use super::new_files;
+use super::operator_directory::OperatorDirectory;
+
+pub(crate) struct EnsembleDirectory(PathBuf);
+
+/// A host that was added.
+pub(super) struct Added {
+    pub(super) id: ServerId,
+    /// Its address for the other servers.
+    pub(super) peer_address: String,
+    /// The host whose configuration and auth file it has got.
+    pub(super) model: Host,
+}
+
+/// A certificate that was replaced.
+pub(crate) struct Renewed {
+    pub(super) host: Host,
+    pub(super) expires: SystemTime,
+    /// The file that has the old certificate now.
+    pub(super) old_file: PathBuf,
+}
+
+impl EnsembleDirectory {
+    pub(crate) fn at(path: &Path) -> EnsembleDirectory {
+        EnsembleDirectory(path.to_owned())
+    }
+
+    pub(super) fn path(&self) -> &Path {
+        &self.0
+    }
+
+    pub(crate) fn operator(&self) -> OperatorDirectory {
+        OperatorDirectory::at(self.0.join("operator"))
+    }
+
+    pub(crate) fn host(&self, host: &Host) -> HostDirectory {
+        HostDirectory::at(self.hosts_path().join(host.to_string()))
+    }
+
+    fn hosts_path(&self) -> PathBuf {
+        self.0.join("hosts")
+    }
+
+    /// Whether the directory has the files of an ensemble, or some of them.
+    pub(crate) fn has_ensemble(&self) -> bool {
+        self.hosts_path().symlink_metadata().is_ok() || self.operator().path().symlink_metadata().is_ok()
+    }
+
+    /// Returns the hosts that have a directory. There is at least one.
+    pub(super) fn hosts(&self) -> anyhow::Result<Vec<Host>> {
+        self.require_ensemble()?;
+        let path = self.hosts_path();
+        let cannot_read = || format!("cannot read the directory {}", path.display());
+        let mut hosts = Vec::new();
+        for entry in fs::read_dir(&path).with_context(cannot_read)? {
+            let name = entry.with_context(cannot_read)?.file_name();
+            let host = name.to_str().and_then(|name| name.parse::<Host>().ok());
+            hosts.extend(host.filter(|host| self.host(host).path().is_dir()));
+        }
+        ensure!(!hosts.is_empty(), "{} has no directory of a host: copy the files back from the hosts", path.display());
+        hosts.sort();
+        hosts.dedup();
+        Ok(hosts)
+    }
+
+    pub(crate) fn certificate_expiry(&self, host: &Host) -> anyhow::Result<SystemTime> {
+        Ok(HostCertificate::read(&self.host(host).certificate())?.expires)
+    }
+
+    /// Writes the keys, certificates and auth files of a new ensemble. `complete` can add files to the directory that it
+    /// gets, which is not yet in its place.
+    pub(crate) fn create(
+        &self,
+        hosts: &[Host],
+        alt_names: &[Host],
+        complete: impl FnOnce(&EnsembleDirectory) -> anyhow::Result<()>,
+    ) -> anyhow::Result<()> {
+        ensure!(
+            !self.has_ensemble(),
+            "{} has the files of an ensemble already, which stay as they are. Use --add HOST for one more server, \
+             --renew for new certificates, or --dir DIR for another ensemble",
+            self.0.display()
+        );
+        let is_missing = |path: &&Path| !path.as_os_str().is_empty() && !path.exists();
+        let missing_directories: Vec<&Path> = self.0.ancestors().take_while(is_missing).collect();
+        let created = self.stage_and_move(hosts, alt_names, complete);
+        if created.is_err() {
+            for directory in missing_directories {
+                // This fails for a directory that was not created, or is not empty.
+                let _ = fs::remove_dir(directory);
+            }
+        }
+        created
+    }
+
+    fn stage_and_move(
+        &self,
+        hosts: &[Host],
+        alt_names: &[Host],
+        complete: impl FnOnce(&EnsembleDirectory) -> anyhow::Result<()>,
+    ) -> anyhow::Result<()> {
+        fs::create_dir_all(&self.0).with_context(|| format!("cannot create the directory {}", self.0.display()))?;
+        let (_temporary, staged) = self.stage()?;
+        let operator = staged.operator();
+        let authority = operator.create()?;
+        for host in hosts {
+            let directory = staged.host(host);
+            directory.create(&with_host(host, alt_names), &authority, &operator)?;
+            directory.write_auth_file(&operator)?;
+        }
+        complete(&staged)?;
+
+        // If two commands run at once, only one of them gets past the first move.
+        move_into_place(operator.path(), self.operator().path())?;
+        let moved = move_into_place(&staged.hosts_path(), &self.hosts_path());
+        if moved.is_err() {
+            let _ = fs::rename(self.operator().path(), operator.path());
+        }
+        moved
+    }
+
+    /// Writes the files of one more host. It gets the next id, the settings of the newest host, and the alternative
+    /// names that all hosts have.
+    pub(super) fn add(&self, host: &Host, alt_names: &[Host]) -> anyhow::Result<Added> {
+        let _lock = self.lock()?;
+        let hosts = self.hosts()?;
+        let target = self.host(host);
+        ensure!(
+            target.path().symlink_metadata().is_err(),
+            "{} exists already. For a new certificate, use --renew {host}",
+            target.path().display()
+        );
+        if let Err(reason) = host::check_list(&with_host(host, &hosts)) {
+            bail!(reason);
+        }
+        let authority = self.operator().authority()?;
+        let (model, mut configuration, members) = self.read_configurations(&hosts)?;
+        let last_id = members.keys().next_back().map_or(0, |id| id.0);
+        let id = ServerId(last_id.checked_add(1).context("there is no id after that of server 255")?);
+        let peer_address = host.with_port(configuration.peer_port());
+        for (id, address) in &members {
+            configuration.add_member(*id, address);
+        }
+        configuration.add_member(id, &peer_address);
+        let mut names = with_host(host, alt_names);
+        names.extend(self.shared_alt_names(&hosts)?);
+
+        let (_temporary, staged) = self.stage()?;
+        let directory = staged.host(host);
+        directory.create(&names, &authority, &self.operator())?;
+        directory.copy_auth_file(&self.host(&model))?;
+        directory.write_configuration(&configuration.for_server(id, host))?;
+        move_into_place(directory.path(), target.path())?;
+        Ok(Added { id, peer_address, model })
+    }
+
+    /// Returns the newest of the hosts and its configuration, and the members that any of the hosts lists.
+    fn read_configurations(&self, hosts: &[Host]) -> anyhow::Result<(Host, Configuration, BTreeMap<ServerId, String>)> {
+        let mut configurations = Vec::new();
+        for host in hosts {
+            configurations.push((host, Configuration::read(&self.host(host).configuration())?));
+        }
+        configurations.sort_by_key(|(_, configuration)| configuration.server_id());
+        let members = configurations.iter().flat_map(|(_, configuration)| configuration.members()).collect();
+        let (newest, configuration) = configurations.pop().expect("there is at least one host");
+        Ok((newest.clone(), configuration, members))
+    }
+
+    /// Returns the names that the certificates of all hosts have, besides the names of the hosts themselves.
+    fn shared_alt_names(&self, hosts: &[Host]) -> anyhow::Result<Vec<Host>> {
+        let mut lists = Vec::new();
+        for host in hosts {
+            lists.push(HostCertificate::read(&self.host(host).certificate())?.names);
+        }
+        let is_shared = |name: &&Host| !hosts.contains(name) && lists.iter().all(|names| names.contains(name));
+        Ok(lists[0].iter().filter(is_shared).cloned().collect())
+    }
+
+    /// Replaces the certificates of these hosts. A new certificate has the key and the names of the old one, so a server
+    /// needs only this one file, and never sees a certificate that does not fit its key.
+    pub(crate) fn renew(&self, hosts: &[Host], alt_names: &[Host]) -> anyhow::Result<Vec<Renewed>> {
+        let _lock = self.lock()?;
+        let authority = self.operator().authority()?;
+        let (_temporary, staged) = self.stage()?;
+        let mut renewed = Vec::new();
+        for host in hosts {
+            let directory = self.host(host);
+            let path = directory.path();
+            ensure!(path.is_dir(), "there is no directory {}. For a new host, use --add {host}", path.display());
+            let old = HostCertificate::read(&directory.certificate())?;
+            let names = [old.names, with_host(host, alt_names)].concat();
+            let new = authority.issue(&names, &old.public_key)?;
+            new_files::create_private_directory(staged.host(host).path())?;
+            new_files::write_public(&staged.host(host).certificate(), new.pem)?;
+            renewed.push(Renewed { host: host.clone(), expires: new.expires, old_file: unused_name(&directory) });
+        }
+
+        for (index, renewal) in renewed.iter().enumerate() {
+            if let Err(error) = self.replace_certificate(renewal, &staged) {
+                for done in &renewed[..index] {
+                    let _ = fs::rename(&done.old_file, self.host(&done.host).certificate());
+                }
+                return Err(error);
+            }
+        }
+        Ok(renewed)
+    }
+
+    /// At every moment, the host has a whole certificate.
+    fn replace_certificate(&self, renewal: &Renewed, staged: &EnsembleDirectory) -> anyhow::Result<()> {
+        let certificate = self.host(&renewal.host).certificate();
+        let replaced = new_files::copy(&certificate, &renewal.old_file)
+            .and_then(|()| move_into_place(&staged.host(&renewal.host).certificate(), &certificate));
+        if replaced.is_err() {
+            let _ = fs::remove_file(&renewal.old_file);
+        }
+        replaced
+    }
+
+    fn require_ensemble(&self) -> anyhow::Result<()> {
+        ensure!(
+            self.has_ensemble(),
+            "{} does not have the files of an ensemble: name the directory that `quorate init` has written with --dir",
+            self.0.display()
+        );
+        Ok(())
+    }
+
+    /// Makes other commands wait until the result is dropped, so that two new hosts cannot get the same id.
+    fn lock(&self) -> anyhow::Result<fs::File> {
+        self.require_ensemble()?;
+        let directory = fs::File::open(&self.0).with_context(|| format!("cannot open {}", self.0.display()))?;
+        // Some network file systems cannot lock a directory. That is no reason to refuse the usual single command.
+        let _ = directory.lock();
+        Ok(directory)
+    }
+
+    /// Creates an empty directory on the same file system. It is removed when the first result is dropped.
+    fn stage(&self) -> anyhow::Result<(TempDir, EnsembleDirectory)> {
+        let temporary = TempDir::with_prefix_in(".unfinished-", &self.0);
+        let temporary = temporary.with_context(|| format!("cannot write to the directory {}", self.0.display()))?;
+        let staged = EnsembleDirectory::at(temporary.path());
+        Ok((temporary, staged))
+    }
+}
+
+fn with_host(host: &Host, others: &[Host]) -> Vec<Host> {
+    std::iter::once(host).chain(others).cloned().collect()
+}
+
+/// Returns the first free name of `server.pem.old-1`, `server.pem.old-2` and so on.
+fn unused_name(directory: &HostDirectory) -> PathBuf {
+    let mut names = (1_u64..).map(|number| directory.certificate().with_added_extension(format!("old-{number}")));
+    names.find(|name| name.symlink_metadata().is_err()).expect("a directory has a limited number of files")
+}
+
+/// Renames a file or a directory. A directory never replaces one that has files.
+fn move_into_place(from: &Path, to: &Path) -> anyhow::Result<()> {
+    fs::rename(from, to).with_context(|| format!("cannot create {}", to.display()))
+}

@@ -1,0 +1,144 @@
+//! The texts that `quorate init` prints. Each indented line is a command that works as it stands, in the directory in
+//! which the user has run `quorate init`, or on the host that its paragraph names.
+
+use std::path::Path;
+use std::time::SystemTime;
+
+use quorate_server::config::{quote, quote_path};
+
+use super::configuration::{GRPC_PORT, HEALTH_PORT, HTTP_PORT, PEER_PORT};
+use super::ensemble_directory::{Added, EnsembleDirectory, Renewed};
+use super::host::Host;
+
+/// The directory in the user's home on a host, through which the files pass. Only root can write to their place.
+const COPIED: &str = "quorate-files";
+
+pub(super) fn after_creation(directory: &EnsembleDirectory, hosts: &[Host]) -> String {
+    let operator = directory.operator();
+    let copies: String = hosts.iter().map(|host| copy_command(directory.host(host).path(), host, COPIED)).collect();
+    let start = start_commands();
+    let settings = quote_path(&operator.settings_file());
+    let key = quote_path(&operator.token_key());
+    let auth_file = quote_path(&directory.host(&hosts[0]).auth_file());
+    let console = hosts[0].with_port(HTTP_PORT);
+    let renew = renew_command(directory);
+    let (root, secrets, ca) = (directory.path(), operator.path(), operator.ca_certificate());
+    let (root, secrets, ca) = (root.display(), secrets.display(), ca.display());
+    format!(
+        "\
+The files of the ensemble are in {root}.
+Keep {secrets} secret, and off the servers:
+its keys give access to all data.
+
+1. Install Quorate's Debian package on each host. Open the ports {HTTP_PORT} and {GRPC_PORT}
+to clients, {PEER_PORT} to the other servers, and {HEALTH_PORT} to your monitoring.
+
+2. Copy each host its files:
+
+{copies}
+3. On each host, install the files and start the server:
+
+{start}
+4. When all servers run, become the operator, and create a tenant. Your token
+lasts an hour; the first command also renews it.
+
+    . {settings}
+    quorate tenant create shop
+
+5. Sign a token for a member of the tenant, and write its first znode:
+
+    export QUORATE_TOKEN=$(quorate token mint --subject alice --tenant shop \\
+      --key {key} \\
+      --auth {auth_file})
+    quorate put /color blue
+
+The console is at https://{console}/. Browsers and all other clients
+have to trust {ca}.
+The certificates expire in a year. Before then, run `{renew}`.
+"
+    )
+}
+
+pub(super) fn after_addition(directory: &EnsembleDirectory, host: &Host, added: &Added) -> String {
+    let Added { id, peer_address, model } = added;
+    let files = directory.host(host);
+    let copy = copy_command(files.path(), host, COPIED);
+    let start = start_commands();
+    let settings = quote_path(&directory.operator().settings_file());
+    let observer = quote(&format!("{id}={peer_address}:observer"));
+    let (files, model) = (files.path(), directory.host(model));
+    let (files, model) = (files.display(), model.path().display());
+    format!(
+        "\
+The files of server {id} are in {files}.
+Its configuration and its auth file follow those in {model}.
+If you have changed these files on the servers, make the same changes here.
+
+1. Let the ensemble expect the server, for now without a vote:
+
+    . {settings}
+    quorate reconfig --add {observer}
+
+2. Install Quorate's Debian package on the host, and copy the files:
+
+{copy}
+3. On the host, install the files and start the server:
+
+{start}
+4. When `quorate members` shows that the server is up to date, let it vote:
+
+    quorate reconfig --add {id}=participant
+
+Then add the host to QUORATE_SERVER of your clients, and in
+{settings}.
+"
+    )
+}
+
+pub(super) fn after_renewal(directory: &EnsembleDirectory, renewed: &[Renewed]) -> String {
+    let mut summary = String::new();
+    let mut copies = String::new();
+    for Renewed { host, expires, old_file } in renewed {
+        summary += &format!("{host} has a certificate until {}.\n", date_of(*expires));
+        summary += &format!("The old one is in {}.\n", old_file.display());
+        copies += &copy_command(&directory.host(host).certificate(), host, "server.pem");
+    }
+    format!(
+        "\
+{summary}
+1. Copy each host its certificate:
+
+{copies}
+2. On each host, install it. The server uses it within seconds, without a restart:
+
+    sudo install -g quorate -m 640 server.pem /etc/quorate/ && rm server.pem
+"
+    )
+}
+
+/// Returns an indented line that copies a file or a directory to the user's home on a host.
+fn copy_command(source: &Path, host: &Host, name: &str) -> String {
+    // `scp` takes the text before a colon for a host, so an IPv6 address needs brackets.
+    let host = host.to_string();
+    let target = if host.contains(':') { format!("[{host}]:{name}") } else { format!("{host}:{name}") };
+    format!("    scp -r {} {}\n", quote_path(source), quote(&target))
+}
+
+fn start_commands() -> String {
+    format!(
+        "    sudo install -g quorate -m 640 {COPIED}/* /etc/quorate/ && rm -r {COPIED}\n    \
+         sudo systemctl enable --now quorate\n"
+    )
+}
+
+fn renew_command(directory: &EnsembleDirectory) -> String {
+    match directory.path() {
+        path if path == Path::new(super::DEFAULT_DIR) => "quorate init --renew".to_owned(),
+        path => format!("quorate init --renew --dir {}", quote_path(path)),
+    }
+}
+
+fn date_of(time: SystemTime) -> String {
+    let timestamp = jiff::Timestamp::try_from(time).expect("a certificate ends within the range of timestamps");
+    timestamp.strftime("%Y-%m-%d").to_string()
+}

@@ -1,0 +1,131 @@
+//! `OperatorDirectory`: the keys of the CA and for tokens, which no server needs, and the settings of a shell that signs
+//! its own tokens with them.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::anyhow;
+use quorate_auth::TokenRequest;
+use quorate_server::config::{quote, quote_absolute};
+
+use super::authority::Authority;
+use super::new_files;
+
+pub(super) const CA_CERTIFICATE: &str = "ca.pem";
+
+/// The name of the key for tokens, which is also that of their issuer in the auth file.
+const ISSUER: &str = "local";
+const TOKEN_KEY: &str = "local.key";
+pub(super) const PUBLIC_TOKEN_KEY: &str = "local.pub";
+
+/// The default of `quorate token mint`.
+const TOKEN_LIFETIME: Duration = Duration::from_secs(60 * 60);
+
+const OPERATOR_SUBJECT: &str = "operator";
+
+/// Without `super`, so that the operator's usual token cannot reach into a tenant by mistake.
+const OPERATOR_SCOPES: [&str; 5] = ["znode:read", "znode:write", "cluster:read", "cluster:backup", "cluster:admin"];
+
+/// Whose token a shell gets.
+pub(crate) enum User<'a> {
+    Operator,
+    /// A member of a tenant. The token is checked against the auth file.
+    Member {
+        subject: &'a str,
+        tenant: &'a str,
+        auth_file: &'a Path,
+    },
+}
+
+#[derive(Clone)]
+pub(crate) struct OperatorDirectory(PathBuf);
+
+impl OperatorDirectory {
+    pub(super) fn at(path: PathBuf) -> OperatorDirectory {
+        OperatorDirectory(path)
+    }
+
+    pub(super) fn path(&self) -> &Path {
+        &self.0
+    }
+
+    pub(crate) fn ca_certificate(&self) -> PathBuf {
+        self.0.join(CA_CERTIFICATE)
+    }
+
+    fn ca_key(&self) -> PathBuf {
+        self.0.join("ca.key")
+    }
+
+    pub(super) fn token_key(&self) -> PathBuf {
+        self.0.join(TOKEN_KEY)
+    }
+
+    pub(super) fn public_token_key(&self) -> PathBuf {
+        self.0.join(PUBLIC_TOKEN_KEY)
+    }
+
+    pub(super) fn settings_file(&self) -> PathBuf {
+        self.0.join("settings.sh")
+    }
+
+    /// Creates the directory, with a new CA and a new key for tokens.
+    pub(super) fn create(&self) -> anyhow::Result<Authority> {
+        new_files::create_private_directory(&self.0)?;
+        let (authority, certificate) = Authority::generate()?;
+        new_files::write_secret(&self.ca_key(), authority.key_pem())?;
+        new_files::write_public(&self.ca_certificate(), certificate)?;
+        quorate_auth::generate_key(&self.0.join(ISSUER)).map_err(|error| anyhow!(error))?;
+        Ok(authority)
+    }
+
+    pub(super) fn authority(&self) -> anyhow::Result<Authority> {
+        Authority::read(&self.ca_certificate(), &self.ca_key())
+    }
+
+    /// Signs a token of the operator.
+    pub(crate) fn mint(&self) -> anyhow::Result<String> {
+        let request = TokenRequest {
+            subject: OPERATOR_SUBJECT.to_owned(),
+            scopes: OPERATOR_SCOPES.map(str::to_owned).into(),
+            roles: Vec::new(),
+            tenant: None,
+            issuer: None,
+            audience: None,
+            lifetime: TOKEN_LIFETIME,
+        };
+        quorate_auth::mint(&self.token_key(), &request).map_err(|error| anyhow!(error))
+    }
+
+    /// Returns a script for a POSIX shell that sets the variables of the command line and the client libraries. It has
+    /// no token in it, but signs a new one each time.
+    pub(crate) fn settings(&self, user: &User<'_>, grpc_urls: &[String]) -> String {
+        let (name, options) = match user {
+            User::Operator => {
+                let options = format!("--subject {OPERATOR_SUBJECT} --scope {}", OPERATOR_SCOPES.join(","));
+                ("the operator".to_owned(), options)
+            }
+            User::Member { subject, tenant, auth_file } => {
+                let options = format!("--subject {subject} --tenant {tenant} --auth {}", quote_absolute(auth_file));
+                (format!("{subject} in the tenant {tenant}"), options)
+            }
+        };
+        let keys = quote_absolute(&self.0);
+        let servers = quote(&grpc_urls.join(","));
+        format!(
+            r#"# Settings of the command line and the client libraries for {name}.
+# Read this file into your shell with `. FILE`. When the token has expired, after an hour, do so again.
+
+# Change this line if you move the directory.
+quorate_keys={keys}
+
+unset QUORATE_TOKEN_FILE QUORATE_PASSWORD_FILE QUORATE_TENANT QUORATE_CERT QUORATE_KEY QUORATE_SERVER_NAME
+QUORATE_SERVER={servers}
+QUORATE_CA="$quorate_keys/{CA_CERTIFICATE}"
+QUORATE_TOKEN=$(quorate token mint --key "$quorate_keys/{TOKEN_KEY}" \
+    {options})
+export QUORATE_SERVER QUORATE_CA QUORATE_TOKEN
+"#
+        )
+    }
+}

@@ -1,0 +1,165 @@
+//! The files that `quorate init` writes: their certificates, their permissions, and that no failure leaves a part.
+
+use tempfile::TempDir;
+
+use super::terminal::Terminal;
+
+/// Lists all files with their modes and their content.
+const STATE: &str = "find . -printf '%p %m\\n' -type f -exec cksum {} + | sort";
+
+fn terminal() -> (TempDir, Terminal) {
+    let dir = tempfile::tempdir().unwrap();
+    let terminal = Terminal::open("sh", dir.path());
+    (dir, terminal)
+}
+
+/// Checks the certificate of a host as a server and as a client, for a name or an address.
+fn verify(terminal: &mut Terminal, host: &str, name: &str) -> bool {
+    let option = if name.parse::<std::net::IpAddr>().is_ok() { "-verify_ip" } else { "-verify_hostname" };
+    let files = format!("-CAfile e/hosts/{host}/ca.pem e/hosts/{host}/server.pem");
+    let command = |purpose| format!("openssl verify -x509_strict -purpose {purpose} {option} {name} {files}");
+    terminal.attempt(&format!("{} && {}", command("sslserver"), command("sslclient"))).0 == 0
+}
+
+#[test]
+fn each_host_has_its_own_key_and_no_secret_of_others() {
+    let (_dir, mut terminal) = terminal();
+    let long = format!("{}.{}.example", "a".repeat(63), "b".repeat(63));
+    terminal.run(&format!("umask 0 && quorate init --dir e A.Example,10.0.0.2 fd00::3 {long} operator --alt-name lb"));
+    let hosts = ["a.example", "10.0.0.2", "fd00::3", &long, "operator"];
+    for (index, host) in hosts.iter().enumerate() {
+        assert!(verify(&mut terminal, host, host) && verify(&mut terminal, host, "lb"), "{host}");
+        assert!(!verify(&mut terminal, host, hosts[(index + 1) % hosts.len()]), "{host} can pose as another");
+        let files = terminal.run(&format!("cd e/hosts/{host} && stat -c '%n %a' . * | xargs; cd - > /dev/null"));
+        assert_eq!(
+            files,
+            ". 700 auth.toml 644 ca.pem 644 local.pub 644 quorate.toml 644 server.key 600 server.pem 644"
+        );
+        assert!(terminal.run(&format!("openssl x509 -text -in e/hosts/{host}/server.pem")).contains("P-256"));
+        terminal.run(&format!("grep -x 'server_id = {}' e/hosts/{host}/quorate.toml", index + 1));
+    }
+    assert_eq!(terminal.run("cksum e/hosts/*/server.key e/operator/*.key | cut -d ' ' -f 1 | sort -u | wc -l"), "7");
+    let secrets = terminal.run("grep -rl 'PRIVATE KEY' e/operator | sort | xargs stat -c '%n %a' e/operator | xargs");
+    assert_eq!(secrets, "e/operator 700 e/operator/ca.key 600 e/operator/local.key 600");
+    terminal.run(r#"grep -Fx 'member.3 = "[fd00::3]:7182"' e/hosts/operator/quorate.toml"#);
+    terminal.run(r#"grep -Fx 'grpc = "[::]:7181"' e/hosts/fd00::3/quorate.toml"#);
+    assert_eq!(terminal.run("ls -A e | xargs"), "hosts operator");
+}
+
+#[test]
+fn users_text_stays_text() {
+    let (_dir, mut terminal) = terminal();
+    terminal.run(
+        r#"quorate init localhost --dir "it's \$(touch ran) here" --cluster-name 'a "b"
+server_id = 9' > steps"#,
+    );
+    terminal.run(r#"eval "$(grep '^    \. ' steps)" && [ -f "$QUORATE_CA" ] && [ ! -e ran ]"#);
+    let claims = terminal.run(r#"echo "$QUORATE_TOKEN" | quorate token inspect --auth */hosts/localhost/auth.toml"#);
+    assert!(claims.contains("cluster:backup") && !claims.contains("super"), "{claims}");
+    let paths = "--data-dir data --audit-log - --auth auth.toml --peer-tls-ca ca.pem --tls-cert server.pem \
+                 --tls-key server.key --peer-tls-cert server.pem --peer-tls-key server.key";
+    let settings =
+        terminal.run(&format!("cd */hosts/localhost && quorate serve --config quorate.toml --check {paths}"));
+    assert!(settings.contains("server_id=1\n") && !settings.contains("0.0.0.0"), "{settings}");
+}
+
+#[test]
+fn wrong_names_and_failures_leave_nothing() {
+    let (_dir, mut terminal) = terminal();
+    for (arguments, code, text) in [
+        ("", 2, "quorate dev-cluster --secure"),
+        ("a.example b.example:7182", 2, "without a scheme, a user or a port"),
+        ("a.example ../b", 2, "write only the host"),
+        ("a.example b_b", 2, "letters, digits and hyphens"),
+        ("a.example A.example", 2, "named twice"),
+        ("a.example localhost", 2, "could not reach localhost"),
+        ("a.example --server b", 2, "has no option --server"),
+        ("--add a.example", 1, "--dir"),
+        ("--renew", 1, "--dir"),
+        ("$(seq -f h%g 256)", 1, "at most 255"),
+    ] {
+        terminal.run_failing(&format!("quorate init {arguments}"), code, text);
+        assert_eq!(terminal.run("ls -A"), "", "{arguments}");
+    }
+    // The limit is reached only by the largest files, which are written last.
+    let with_small_files = "trap '' XFSZ; prlimit --fsize=900";
+    terminal.run_failing(&format!("({with_small_files} quorate init --dir new/e a b c)"), 1, "quorate.toml");
+    assert_eq!(terminal.run("ls -A"), "");
+
+    terminal.run("quorate init --dir e a b c && quorate init --dir other a");
+    let before = terminal.run(STATE);
+    terminal.run_failing("quorate init --dir e x y z", 1, "--add HOST");
+    terminal.run_failing("quorate init --dir e --add B", 1, "exists already");
+    terminal.run_failing("quorate init --dir e --renew a x", 1, "--add x");
+    terminal.run_failing(&format!("({with_small_files} quorate init --dir e --add d)"), 1, "quorate.toml");
+    assert_eq!(terminal.run(STATE), before);
+
+    terminal.run("echo damaged > e/hosts/c/server.pem");
+    let before = terminal.run(STATE);
+    terminal.run_failing("quorate init --dir e --renew", 1, "e/hosts/c/server.pem");
+    assert_eq!(terminal.run(STATE), before);
+    terminal.run("cp other/operator/ca.key e/operator");
+    terminal.run_failing("quorate init --dir e --renew a", 1, "is not the key of a certificate");
+}
+
+#[test]
+fn added_host_takes_over_edits_and_changes_no_file() {
+    let (_dir, mut terminal) = terminal();
+    terminal.run("quorate init --dir e a b c --alt-name lb && quorate init --dir e --renew c --alt-name 10.0.0.3");
+    let edits = "s/0.0.0.0:7180/10.0.0.3:8443/; s/0.0.0.0:7183/127.0.0.1:7183/";
+    terminal.run(&format!(
+        "sed -i '{edits}' e/hosts/c/quorate.toml && echo 'log = \"warn\" # ours' >> e/hosts/c/quorate.toml"
+    ));
+    terminal.run("echo '# ours' >> e/hosts/c/auth.toml");
+    let before = terminal.run(STATE);
+    terminal.run("quorate init --dir e --add d & quorate init --dir e --add f; wait");
+    assert_eq!(terminal.run(&format!("{STATE} | grep -v 'hosts/[df]'")), before);
+    assert_eq!(
+        terminal.run("grep -h ^server_id e/hosts/[df]/quorate.toml | sort | xargs"),
+        "server_id = 4 server_id = 5"
+    );
+    assert_eq!(terminal.run("grep -h ^cluster_name e/hosts/*/quorate.toml | sort -u | wc -l"), "1");
+    for host in ["d", "f"] {
+        let settings = terminal.run(&format!("cat e/hosts/{host}/quorate.toml"));
+        let own = format!("= \"{host}:7182\"");
+        for line in ["member.1 = \"a:7182\"", &own, "\"0.0.0.0:8443\"", "\"127.0.0.1:7183\"", "log = \"warn\" # ours"] {
+            assert!(settings.contains(line), "{line}: {settings}");
+        }
+        terminal.run(&format!("cmp e/hosts/c/auth.toml e/hosts/{host}/auth.toml"));
+        assert!(verify(&mut terminal, host, host) && verify(&mut terminal, host, "lb"));
+        assert!(!verify(&mut terminal, host, "10.0.0.3"));
+    }
+}
+
+#[test]
+fn renewal_replaces_only_certificates_and_keeps_the_old_ones() {
+    let (_dir, mut terminal) = terminal();
+    terminal.run("quorate init --dir e a b c --alt-name lb && cp -a e first && rm e/hosts/b/server.key");
+    terminal.run("quorate init --dir e --renew && cp -a e second && quorate init --dir e --renew b --alt-name more");
+    let differences = terminal.run("diff -rq first e | grep -v server.pem");
+    assert_eq!(differences, "Only in first/hosts/b: server.key");
+    terminal.run("cmp first/hosts/b/server.pem e/hosts/b/server.pem.old-1");
+    terminal.run("cmp second/hosts/b/server.pem e/hosts/b/server.pem.old-2");
+    terminal.run(
+        "cmp second/hosts/a/server.pem e/hosts/a/server.pem && ! cmp first/hosts/a/server.pem e/hosts/a/server.pem",
+    );
+    for name in ["b", "lb", "more"] {
+        assert!(verify(&mut terminal, "b", name), "{name}");
+    }
+    let certified = terminal.run("openssl x509 -pubkey -noout -in e/hosts/b/server.pem");
+    assert_eq!(certified, terminal.run("openssl pkey -pubout -in first/hosts/b/server.key"));
+}
+
+#[test]
+fn renewal_uses_the_ca_of_the_key_and_ends_with_it() {
+    let (_dir, mut terminal) = terminal();
+    terminal.run("quorate init --dir e a");
+    terminal.run(
+        "openssl req -x509 -newkey rsa:2048 -nodes -days 30 -subj '/O=Example/CN=Own CA' \
+         -addext keyUsage=critical,keyCertSign -keyout e/operator/ca.key -out e/hosts/a/ca.pem",
+    );
+    terminal.run("cat e/hosts/a/ca.pem >> e/operator/ca.pem && quorate init --dir e --renew");
+    assert!(verify(&mut terminal, "a", "a"));
+    let [ca, server] = ["ca", "server"].map(|name| format!("openssl x509 -noout -enddate -in e/hosts/a/{name}.pem"));
+    assert_eq!(terminal.run(&server), terminal.run(&ca));
+}

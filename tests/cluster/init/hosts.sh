@@ -1,0 +1,63 @@
+# shellcheck shell=bash
+# Stands in for the hosts a.example to d.example with the Debian package, in a test that has its own network and mounts.
+# Each host has its own address, /etc, /var/lib, /var/log and home directory. `on HOST COMMAND` takes the place of ssh.
+
+machines=$PWD/.machines
+program=$(realpath "$(type -P quorate)")
+
+# Without root, the test has only one user.
+service_user=0
+if setpriv --reuid 61234 --regid 61234 --clear-groups true 2> /dev/null; then service_user=61234; fi
+
+create_hosts() {
+    local number=0 host root
+    mkdir -p "$machines/bin" && write_programs
+    mount -t tmpfs none /run
+    ip link add switch type bridge && ip address add 10.0.0.254/24 dev switch && ip link set switch up
+    for host in {a..d}.example; do echo "10.0.0.$((++number)) $host"; done > "$machines/hosts"
+    mount --bind "$machines/hosts" /etc/hosts
+    while read -r address host; do
+        root=$machines/$host
+        mkdir -p "$root"/{etc,var/lib,var/log}/quorate "$root/home"
+        chown "$service_user" "$root"/var/{lib,log}/quorate
+        # Debian gives the name of the host itself an address on loopback.
+        sed "s/.* $host/127.0.1.1 $host/" "$machines/hosts" > "$root/etc/hosts"
+        printf 'root:x:0:0::/:\nquorate:x:%s:%s::/:\n' "$service_user" "$service_user" > "$root/etc/passwd"
+        printf 'root:x:0:\nquorate:x:%s:\n' "$service_user" > "$root/etc/group"
+        touch "/run/$host" && unshare --net="/run/$host" true
+        ip link add "to-${host%.*}" type veth peer name eth0 netns "/run/$host"
+        ip link set "to-${host%.*}" master switch up
+        on "$host" "ip address add $address/24 dev eth0 && ip link set eth0 up && ip link set lo up" || return
+    done < "$machines/hosts"
+}
+
+write_programs() {
+    touch "$machines/bin/quorate"
+    cat > "$machines/bin/sudo" << 'END'
+#!/bin/sh
+[ "$1" = -u ] || exec "$@"
+user=$2 && shift 2
+[ "$(id -u "$user")" != 0 ] || exec "$@"
+exec setpriv --reuid "$user" --regid "$user" --clear-groups "$@"
+END
+    # As the unit of the package does.
+    cat > "$machines/bin/systemctl" << 'END'
+#!/bin/sh
+[ "$*" = "enable --now quorate" ] || exit 2
+cd / && QUORATE_CONFIG=/etc/quorate/quorate.toml sudo -u quorate quorate serve > /var/log/journal 2>&1 &
+END
+    chmod +x "$machines"/bin/*
+}
+
+on() {
+    # shellcheck disable=SC2016
+    env -i PATH=/usr/local/bin:/usr/bin:/bin:/usr/sbin nsenter --net="/run/$1" unshare --mount sh -ec '
+        mount --bind "$1/../bin" /usr/local/bin
+        mount --bind "$2" /usr/local/bin/quorate
+        for dir in etc var/lib var/log; do mount --bind "$1/$dir" "/$dir"; done
+        cd "$1/home"
+        exec sh -c "$3"' sh "$machines/$1" "$program" "$2"
+}
+
+# scp -r SOURCE HOST:NAME
+scp() { cp -r "$2" "$machines/${3%%:*}/home/${3#*:}"; }
