@@ -207,7 +207,7 @@ async fn invalid_operation_is_named() {
         (json!("delete"), "BAD_ARGUMENTS"),
         (json!({"op": "delete", "path": "/a", "recursive": true}), "BAD_ARGUMENTS"),
         (json!({"op": "delete", "path": "/a", "version": 1, "mzxid": "0x1"}), "BAD_ARGUMENTS"),
-        (json!({"op": "delete", "path": "/a", "mzxid": "1"}), "BAD_ARGUMENTS"),
+        (json!({"op": "delete", "path": "/a", "mzxid": "1f"}), "BAD_ARGUMENTS"),
         (json!({"op": "delete", "path": "a"}), "INVALID_PATH"),
         (json!({"op": "set", "path": "/a"}), "BAD_ARGUMENTS"),
         (json!({"op": "set", "path": "/a", "data": "", "version": 1, "upsert": true}), "BAD_ARGUMENTS"),

@@ -49,7 +49,7 @@ async fn invalid_request_is_a_problem() {
         ("GET", "/v1/watch", none, "", 400, "BAD_ARGUMENTS"),
         ("GET", "/v1/watch?path=/a&recursive=true&children=true", none, "", 400, "BAD_ARGUMENTS"),
         ("GET", "/v1/watch?path=/a&initial=true&from=0x1", none, "", 400, "BAD_ARGUMENTS"),
-        ("GET", "/v1/watch?path=/a&from=1", none, "", 400, "BAD_ARGUMENTS"),
+        ("GET", "/v1/watch?path=/a&from=1f", none, "", 400, "BAD_ARGUMENTS"),
         ("GET", "/v1/watch?path=/a&from=0x1,0x2", none, "", 400, "BAD_ARGUMENTS"),
         ("GET", "/v1/watch?path=/a", ("last-event-id", "7"), "", 400, "BAD_ARGUMENTS"),
         ("GET", "/v1/znodes/a?consistency=strong", none, "", 400, "BAD_ARGUMENTS"),
