@@ -124,11 +124,3 @@ impl Issuers {
         }
     }
 }
-
-/// Warns of the entries that match no caller. Asks the servers only if an entry names an issuer.
-pub(crate) async fn warn_of_unmatched(client: &Client, acl: &Acl) -> Result<(), Error> {
-    let names_issuer = acl.0.iter().any(|entry| issuer_of(&entry.scheme, &entry.id).is_some());
-    let issuers = if names_issuer { Issuers::read(client).await? } else { Issuers(None) };
-    issuers.warn_of_missing(&acl.0);
-    Ok(())
-}

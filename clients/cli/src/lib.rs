@@ -23,6 +23,7 @@ mod guesses;
 mod hidden_znodes;
 mod init;
 mod input;
+mod likely_mistakes;
 mod member_spec;
 mod outage;
 mod password;

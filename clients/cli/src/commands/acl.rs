@@ -8,11 +8,12 @@ use quorate_json::StatDocument;
 use quorate_json::acl::{self, AclEntryDocument};
 use serde::Serialize;
 
-use crate::acl_entries::{is_stored_as, warn_of_unmatched};
+use crate::acl_entries::is_stored_as;
 use crate::acl_rewrite::{INTERIM_NOTE, Subtree, Znode, borders_among, is_local, print_list, rehearse, set_in_order};
 use crate::document::ZnodeStatDocument;
 use crate::exit::Failure;
 use crate::exposure::lineage_of;
+use crate::likely_mistakes::LikelyMistakes;
 use crate::precondition::ANY_VERSION;
 use crate::printer::Printer;
 use crate::report::print_message;
@@ -154,7 +155,9 @@ impl SetAcl {
             Err(error) if error.is_retryable() => return Err(error.into()),
             Err(_) => false,
         };
-        warn_of_unmatched(client, &self.acl).await?;
+        let mut mistakes = LikelyMistakes::default();
+        mistakes.add_acl(&self.acl);
+        mistakes.warn(client).await;
         let warning = (was_protected && !self.acl.is_for_subtree()).then(|| {
             let remedy = "to change the ACL and keep the protection, use `quorate protect`";
             format!("warning: {} is no longer protected, so new znodes do not get its ACL; {remedy}", self.path)

@@ -3,12 +3,12 @@
 use clap::{Args, Parser, Subcommand};
 use quorate_client::{Call, Client, ops};
 
-use crate::acl_entries::warn_of_unmatched;
 use crate::commands::acl::SetAcl;
 use crate::commands::create::Create;
 use crate::commands::delete::Delete;
 use crate::commands::set::Set;
 use crate::exit::Failure;
+use crate::likely_mistakes::LikelyMistakes;
 use crate::precondition::Precondition;
 
 /// A change on a line of its own, in the syntax of the command with the same name.
@@ -82,12 +82,11 @@ impl Change {
         }
     }
 
-    /// Gives the warnings of the command with the same name.
-    pub(crate) async fn warn_of_mistakes(&self, client: &Client) -> Result<(), Failure> {
+    pub(crate) fn add_mistakes_to(&self, mistakes: &mut LikelyMistakes) {
         match self {
-            Change::Create(create) => create.warn_of_mistakes(client).await,
-            Change::SetAcl(set) => Ok(warn_of_unmatched(client, &set.acl).await?),
-            Change::Set(_) | Change::Delete(_) | Change::Check(_) => Ok(()),
+            Change::Create(create) => create.add_mistakes_to(mistakes),
+            Change::SetAcl(set) => mistakes.add_acl(&set.acl),
+            Change::Set(_) | Change::Delete(_) | Change::Check(_) => {}
         }
     }
 

@@ -8,13 +8,13 @@ use quorate_client::{Acl, Call, Client, CreateMode, Created, SessionState, ops};
 use quorate_json::StatDocument;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::acl_entries::warn_of_unmatched;
 use crate::commands::acl;
 use crate::document::ZnodeStatDocument;
 use crate::duration;
 use crate::exit::Failure;
 use crate::exposure::warn_if_open;
 use crate::input::{DataInput, is_stdin_redirected};
+use crate::likely_mistakes::LikelyMistakes;
 use crate::printer::Printer;
 use crate::report::print_message;
 
@@ -106,26 +106,26 @@ impl Create {
         self.run(client, printer).await
     }
 
-    /// Warns of options that probably do not mean what the user thinks.
-    pub(crate) async fn warn_of_mistakes(&self, client: &Client) -> Result<(), Failure> {
-        // The other options for times take such a number as seconds.
+    pub(crate) fn add_mistakes_to(&self, mistakes: &mut LikelyMistakes) {
         if let Some(Ttl { time, has_unit: false }) = self.ttl {
-            let number = time.as_millis();
-            print_message(format_args!(
-                "warning: the time to live is {number} milliseconds; write {number}s for seconds, or {number}ms"
-            ));
+            mistakes.add_ttl_without_unit(time);
         }
-        match self.acl.as_ref().or(self.acl_option.as_ref()) {
-            Some(acl) => Ok(warn_of_unmatched(client, acl).await?),
-            None => Ok(()),
+        if let Some(acl) = self.acl.as_ref().or(self.acl_option.as_ref()) {
+            mistakes.add_acl(acl);
         }
+    }
+
+    fn likely_mistakes(&self) -> LikelyMistakes {
+        let mut mistakes = LikelyMistakes::default();
+        self.add_mistakes_to(&mut mistakes);
+        mistakes
     }
 
     pub(crate) async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
         if !self.ephemeral {
             return self.run_on(client, printer).await;
         }
-        self.warn_of_mistakes(client).await?;
+        let mistakes = self.likely_mistakes();
         // Reading standard input blocks the thread that keeps the session alive, so it comes first.
         let data = self.data.read()?;
         let session = client.open_session(SESSION_TIMEOUT).await?;
@@ -141,6 +141,7 @@ impl Create {
         let interrupted = wait_for_interruption()?;
         print(&created, printer)?;
         printer.flush()?;
+        mistakes.warn(client).await;
         warn_if_open(client, &created.path).await;
         print_message(format_args!("{} exists until this command is interrupted", created.path));
         let mut states = session.states();
@@ -164,8 +165,9 @@ impl Create {
 
     /// Creates the znode and returns. An ephemeral znode belongs to the session of `client`.
     pub(crate) async fn run_on(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
-        self.warn_of_mistakes(client).await?;
+        let mistakes = self.likely_mistakes();
         let created = self.build_call(client)?.await?;
+        mistakes.warn(client).await;
         warn_if_open(client, &created.path).await;
         print(&created, printer)
     }

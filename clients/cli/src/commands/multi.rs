@@ -13,6 +13,7 @@ use crate::commands::change::{Change, ChangeLine};
 use crate::document::hex;
 use crate::exit::Failure;
 use crate::exposure::warn_if_any_open;
+use crate::likely_mistakes::LikelyMistakes;
 use crate::printer::Printer;
 use crate::report::usage_message;
 use crate::text;
@@ -135,8 +136,9 @@ impl Changes {
     /// Sends all changes as one multi: all of them are applied, or none.
     pub(crate) async fn apply(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
         let requested: Vec<RequestedChange> = self.0.iter().map(RequestedChange::of).collect();
+        let mut mistakes = LikelyMistakes::default();
         for change in &self.0 {
-            change.warn_of_mistakes(client).await?;
+            change.add_mistakes_to(&mut mistakes);
         }
         let mut multi = client.multi();
         for (index, change) in self.0.into_iter().enumerate() {
@@ -156,6 +158,7 @@ impl Changes {
             matches!(result, MultiResult::Created(_)) || matches!(result, MultiResult::Updated(set) if set.created)
         };
         let created = requested.iter().zip(&results).filter(|(_, result)| is_new(result));
+        mistakes.warn(client).await;
         warn_if_any_open(client, created.map(|(requested, result)| requested.path_in(result))).await;
         if printer.is_json() {
             let results = requested.iter().zip(&results).map(|(requested, result)| ResultDocument {
