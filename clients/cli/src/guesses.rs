@@ -5,19 +5,22 @@
 //! example, `kv get -recurse app/` becomes `get -recurse app/`, then `tree --data app/`, and then `tree --data /app`.
 //!
 //! Invariants: a tip is only printed, never run, and only for a line that has failed, so no rule can change a line that
-//! works. A tip is a line that parses. It never deletes or replaces more than the user has asked for.
+//! works. A tip is a line that parses. It never deletes or replaces more than the user has asked for: in doubt, it is
+//! the line that prints the help.
 
 mod line;
+mod paths;
 mod rules;
+mod secrets;
 mod suggestions;
 
 use std::fmt;
-use std::io::{self, IsTerminal as _};
 
 use clap::{Args as _, Subcommand as _};
 use quorate_client::Reason;
 
 use self::line::Line;
+use self::paths::{Origin, absolute, correct_path, has_valid_path};
 use self::rules::{CLIENT_OPTIONS, COMMANDS, ClientOptionRule, CommandRule, OPTIONS, OptionRule};
 pub(crate) use self::suggestions::remove_misleading_suggestions;
 use crate::command::Command;
@@ -48,28 +51,30 @@ pub(crate) fn for_usage(definition: &clap::Command, words: Vec<String>) -> Optio
         // The program has refused the line for a reason that the definition does not have.
         return None;
     }
+    let takes_only_paths = line.has_command("mkdir") || line.has_command("touch");
     let mut problems = Vec::new();
-    let mut help = None;
-    for _ in 0..STEPS_MAX {
-        if let Some(problem) = respell_client_option(&mut line) {
-            problems.push(problem);
-        } else if let Some(tip) = copy_as_pipe(&line) {
-            return Some(tip);
-        } else if let Some(problem) = replace_command(&mut line) {
-            problems.push(problem);
-            // If the rest of the line makes no sense, the command is still the right one to read about.
-            help = Some(line.help()).filter(Line::parses).map(|help| tip(&problems, &help));
-        } else if let Some(problem) = replace_option(&mut line).or_else(|| insert_separator(&mut line)) {
-            problems.push(problem);
-        } else {
-            break;
-        }
-        if line.parses() {
-            problems.extend(correct_path(&mut line));
-            return Some(tip(&problems, &line));
-        }
+    while problems.len() < STEPS_MAX
+        && let Some(problem) = apply_rule(&mut line)
+    {
+        problems.push(problem);
     }
-    help
+    if let Some(tip) = copy_as_pipe(&line) {
+        return Some(tip);
+    }
+    if !line.parses() {
+        problems.extend(place_arguments(&mut line));
+    }
+    if problems.is_empty() {
+        return None;
+    }
+    problems.extend(correct_path(&mut line, Origin::OtherProduct));
+    // A second path must not become the data of the first.
+    let has_path_as_data = takes_only_paths && line.argument("data").is_some();
+    if !line.parses() || !has_valid_path(&line) || has_path_as_data {
+        // The rest of the line makes no sense, but its command is still the right one to read about.
+        line = line.help();
+    }
+    tip(&problems, line)
 }
 
 /// Returns a tip for this process's own command line, which was valid, but has failed.
@@ -79,18 +84,31 @@ pub(crate) fn after_failure(failure: &Failure) -> Option<Tip> {
     let definition = Global::augment_args(Command::augment_subcommands(clap::Command::new("quorate")));
     let mut line = Line::new(&definition, words?);
     let problem = match error.reason() {
-        Reason::InvalidPath => correct_path(&mut line)?,
+        Reason::InvalidPath => correct_path(&mut line, Origin::ValidLine)?,
         Reason::NoNode | Reason::NoParent if !error.maybe_applied() => set_as_put(&mut line)?,
         _ => return None,
     };
-    line.parses().then(|| tip(&[problem], &line))
+    tip(&[problem], line)
 }
 
-fn tip(problems: &[String], line: &Line<'_>) -> Tip {
-    Tip { explanation: problems.join(";\n  "), command_line: line.to_string() }
+/// Returns `None` if the line does not parse.
+fn tip(problems: &[String], mut line: Line<'_>) -> Option<Tip> {
+    // The user has agreed to the line as it was typed, and not to this one.
+    if line.command()? == "deleteall" {
+        line.remove_option(&["-y", "--yes"]);
+    }
+    if !line.parses() {
+        return None;
+    }
+    secrets::hide_from_logs(&mut line);
+    Some(Tip { explanation: problems.join(";\n  "), command_line: line.to_string() })
 }
 
 // Each of the following functions changes the line if its rule applies, and then returns what was wrong.
+
+fn apply_rule(line: &mut Line<'_>) -> Option<String> {
+    respell_client_option(line).or_else(|| replace_command(line)).or_else(|| replace_option(line))
+}
 
 fn respell_client_option(line: &mut Line<'_>) -> Option<String> {
     for ClientOptionRule { typed, value, instead } in CLIENT_OPTIONS {
@@ -99,7 +117,11 @@ fn respell_client_option(line: &mut Line<'_>) -> Option<String> {
             continue;
         }
         // The address of a ZooKeeper client has the port of ZooKeeper's protocol.
-        let new_value = typed_value.replace(":2181", ":7181");
+        let addresses = typed_value.split(',').map(|address| match address.strip_suffix(":2181") {
+            Some(host) => format!("{host}:7181"),
+            None => address.to_owned(),
+        });
+        let new_value = addresses.collect::<Vec<_>>().join(",");
         let port = if new_value == typed_value { "" } else { ", with the port of the gRPC API" };
         line.replace(range, &[instead, &new_value]);
         return Some(format!("`{typed}` is called `{instead}` here{port}"));
@@ -153,28 +175,37 @@ fn copy_as_pipe(line: &Line<'_>) -> Option<Tip> {
     Some(Tip { explanation: explanation.to_owned(), command_line })
 }
 
-/// Adds the `--` that a program to run, or data that begins with a hyphen, needs before it.
-fn insert_separator(line: &mut Line<'_>) -> Option<String> {
+/// Adds the `--` or the option that an argument needs before it.
+fn place_arguments(line: &mut Line<'_>) -> Option<String> {
     match line.command()?.as_str() {
-        "lock" | "elect" | "register" => separate_program(line, &["--"]),
-        "watch" => separate_program(line, &["--exec", "--"]),
-        "create" | "set" | "put" => separate_data(line),
+        "lock" | "register" => separate_program(line, &["--"]),
+        // Without `--`, a second argument is the end of a range of etcd's keys.
+        "watch" if line.separator_index().is_some() => separate_program(line, &["--exec", "--"]),
+        "elect" => name_last_argument(line, "--data", "the data of a candidate"),
+        "create" | "put" => separate_data(line),
+        "set" => separate_data(line).or_else(|| name_last_argument(line, "-v", "the expected version")),
+        "delete" => name_last_argument(line, "-v", "the expected version"),
         _ => None,
     }
 }
 
+fn name_last_argument(line: &mut Line<'_>, option: &str, meaning: &str) -> Option<String> {
+    let index = line.argument_indexes().last()?;
+    *line = Some(line.with_replaced(index..index, &[option])).filter(Line::parses)?;
+    Some(format!("{meaning} follows `{option}`"))
+}
+
 fn separate_program(line: &mut Line<'_>, separator: &[&str]) -> Option<String> {
     let problem = format!("a command to run follows `{}`", separator.join(" "));
-    let places = match line.separator_index() {
-        Some(index) => vec![index..index + 1],
+    let candidates = match line.separator_index() {
+        Some(index) => vec![line.with_replaced(index..index + 1, separator)],
         None => {
             // A second path is more likely meant as a znode than as a program.
-            let is_program = |index: &usize| !line.word(*index).starts_with(['-', '/']);
-            line.argument_indexes().filter(is_program).map(|index| index..index).collect()
+            let programs = line.argument_indexes().filter(|index| !line.word(*index).starts_with(['-', '/']));
+            programs.map(|index| line.with_replaced(index..index, separator)).collect()
         }
     };
-    let mut candidates = places.into_iter().map(|place| line.with_replaced(place, separator));
-    *line = candidates.find(Line::parses)?;
+    *line = candidates.into_iter().find(Line::parses)?;
     Some(problem)
 }
 
@@ -185,9 +216,10 @@ fn separate_data(line: &mut Line<'_>) -> Option<String> {
     let path_index = line.argument_indexes().find(|index| !line.word(*index).starts_with('-'))?;
     for index in line.argument_indexes().filter(|index| *index > path_index) {
         let word = line.word(index).to_owned();
-        // Such a word is a wrong option rather than data.
+        // Such words are wrong or incomplete options rather than data.
         let is_long_option = word.strip_prefix("--").is_some_and(|name| name.starts_with(char::is_alphabetic));
-        if !word.starts_with('-') || is_long_option {
+        let is_short_option = word.len() == 2;
+        if !word.starts_with('-') || is_long_option || is_short_option {
             continue;
         }
         let in_place = line.with_replaced(index..index, &["--"]);
@@ -207,39 +239,5 @@ fn set_as_put(line: &mut Line<'_>) -> Option<String> {
     }
     line.remove_option(&["-u", "--upsert"]);
     line.replace_command(1, &["put"]);
-    // A correct script can fail in this way. Its data may be a secret, which must not end up in the script's log.
-    if !io::stderr().is_terminal()
-        && let Some(index) = line.index_of_argument("data")
-        && line.word(index) != "-"
-    {
-        line.replace(index..index + 1, &["DATA"]);
-    }
     Some("`put` creates a znode and its parents if they are missing".to_owned())
-}
-
-/// Turns a key of etcd or Consul, such as `app/`, into a path.
-fn correct_path(line: &mut Line<'_>) -> Option<String> {
-    let index = line.index_of_argument("path")?;
-    let typed = line.word(index);
-    let path = match line.command()?.as_str() {
-        // The empty prefix means all keys. An empty variable in a script looks the same, so only reads get this tip.
-        "tree" | "ls" | "watch" if typed.is_empty() => "/".to_owned(),
-        // The name of a sequential znode may consist of its digits alone.
-        "create" if typed.ends_with('/') && line.has_flag("sequential") => format!("{}/", absolute(typed)?),
-        _ => absolute(typed)?,
-    };
-    if path == typed {
-        return None;
-    }
-    let problem =
-        if typed.starts_with('/') { "the path has a slash too many" } else { "the path lacks its first slash" };
-    line.replace(index..index + 1, &[&path]);
-    Some(problem.to_owned())
-}
-
-/// Returns the path with a single slash before each name; `None` for the root, and for a path that has `.` or `..`.
-fn absolute(key: &str) -> Option<String> {
-    let names: Vec<&str> = key.split('/').filter(|name| !name.is_empty()).collect();
-    let is_plain = !names.is_empty() && !names.iter().any(|name| [".", ".."].contains(name));
-    is_plain.then(|| format!("/{}", names.join("/")))
 }

@@ -63,8 +63,8 @@ pub fn report(failure: &Failure, output: OutputFormat) -> ExitCode {
     ExitCode::from(failure.code())
 }
 
-/// Prints an error in the arguments, or the help that they request, and returns the exit code. `arguments` do not include
-/// the name of the program. `default` is the output format if they do not have `--output json`.
+/// Prints an error in the arguments, or the help that they request, and returns the exit code. `arguments` do not
+/// include the name of the program. `default` is the output format if they do not have `--output json`.
 pub fn report_usage(
     mut error: clap::Error,
     definition: &clap::Command,

@@ -61,7 +61,11 @@ const GUESSES: &[(&str, Option<&str>, Effect)] = &[
     ("lock /locks/l -- echo held", None, Prints("held")),
     ("lock /locks/l echo held", Some("lock /locks/l -- echo held"), Prints("held")),
     ("elect /locks/e -- echo leading", None, Prints("leading")),
+    ("get /app --prefix --count-only", Some("getAllChildrenNumber /app"), Prints("2")),
+    ("get /app --prefix --limit 1", Some("tree --help"), Prints("Usage: quorate tree")),
+    ("del --prefix ''", Some("deleteall --help"), Prints("Usage: quorate deleteall")),
     // consul kv
+    ("kv put -flags=42 a", Some("put --help"), Prints("Usage: quorate put")),
     ("kv put a/b 1", Some("put /a/b 1"), Writes(&["/a=null", "/a/b=1"])),
     ("kv get app/color", Some("get /app/color"), Prints("blue")),
     ("kv get -recurse app/", Some("tree --data /app"), Prints("blue")),
@@ -81,6 +85,9 @@ const GUESSES: &[(&str, Option<&str>, Effect)] = &[
     ("set /new/a 'x y'", Some("put /new/a 'x y'"), Writes(&["/new=null", "/new/a=x y"])),
     ("set -u /new/a 1", Some("put /new/a 1"), Writes(&["/new=null", "/new/a=1"])),
     ("set -p /new/a 1", Some("put /new/a 1"), Writes(&["/new=null", "/new/a=1"])),
+    ("set /app/size 8 0", Some("set /app/size 8 -v 0"), Writes(&["/app/size=8"])),
+    ("delete /app/size 0", Some("delete /app/size -v 0"), Deletes(&["/app/size"])),
+    ("ruok", Some("status"), Prints("serving")),
     ("ls2 /app", None, Prints("numChildren = 2")),
     ("rmr /app --yes", None, Deletes(&["/app", "/app/color", "/app/size"])),
     // The shell
@@ -95,6 +102,7 @@ const GUESSES: &[(&str, Option<&str>, Effect)] = &[
     ("ls /app/", Some("ls /app"), Prints("color")),
     ("ls /app -o json", Some("ls /app --output json"), Prints(r#"["color","size"]"#)),
     ("mkdir -p /a/b", Some("create -p /a/b"), Writes(&["/a=null", "/a/b=null"])),
+    ("mkdir /a /b", Some("create --help"), Prints("Usage: quorate create")),
     ("touch /a", Some("create /a"), Writes(&["/a=null"])),
     ("find /app", Some("ls -R /app"), Prints("/app/size")),
     ("grep -r blue /app", Some("search blue /app"), Prints("/app/color")),
@@ -199,28 +207,48 @@ fn each_guess_works_or_has_a_tip_that_does() {
 }
 
 #[test]
-fn no_tip_destroys_more_than_was_asked_for() {
+fn no_tip_does_more_than_was_asked_for() {
     let user = User::new();
-    for guess in ["reset", "restart", "rn /a /b", "mv /a /a/b", "delay", "del --prefix ''", "rm -r .", "rm -r /a /b"] {
+    for (guess, expected_tip) in [
+        ("reset", None),
+        ("restart", None),
+        ("delay", None),
+        ("mv /a /a/b", Some("export /a | quorate import - --to /a/b")),
+        ("rm -r .", Some("deleteall --help")),
+        ("rm -r /a /b", Some("deleteall --help")),
+        ("rm -rf /app -y", Some("deleteall /app")),
+        ("deleteall app --yes", Some("deleteall /app")),
+        // A variable is empty.
+        ("deleteall /app/ --yes", None),
+        ("delete /app//color", None),
+        ("rm -r /app//color", Some("deleteall --help")),
+        ("put /app/ x", None),
+        ("set /app/color -f", None),
+        // These arguments of etcdctl are no programs.
+        ("elect /e proposal", Some("elect /e --data proposal")),
+        ("watch a z", None),
+        ("get /a --unheard-of", None),
+    ] {
         let output = user.types(&format!("quorate {guess}"));
         assert_eq!(output.code, 2, "{guess}: {output:?}");
-        let advice = output.stdout.lines().filter(|line| line.contains("tip:")).chain(tip_in(&output.stdout));
-        for line in advice {
-            let is_destructive = ["restore", "recover", "rmr", "delete"].iter().any(|word| line.contains(word));
-            // The servers refuse these two paths.
-            let is_harmless = line.ends_with("deleteall ''") || line.ends_with("deleteall .");
-            assert!(!is_destructive || is_harmless, "{guess}: {line}");
-        }
+        assert_eq!(tip_in(&output.stdout).and_then(|tip| tip.strip_prefix("quorate ")), expected_tip, "{guess}");
+        assert!(!output.stdout.contains("tip:"), "{guess}: {output:?}");
     }
     assert!(user.script("quorate delet /a").stderr.contains("exists: 'delete'\n"));
-    assert!(!user.script("quorate get /a --unheard-of").stderr.contains("-- --"));
 }
 
 #[test]
-fn tip_in_the_log_of_a_script_has_no_data() {
+fn tip_in_the_log_of_a_script_has_no_secret() {
     let user = User::new();
-    let output = user.script("quorate set /new hunter2");
-    assert_eq!((output.code, tip_in(&output.stderr)), (3, Some("quorate put /new DATA")));
+    for (line, tip) in [
+        ("set /new hunter2", "put /new DATA"),
+        ("put new secret", "put /new DATA"),
+        ("set /new -Xy9secret", "set /new -- DATA"),
+        ("create new 1 digest:me:aYXlLOpEooaV1cRAvUL1fp9Qt7E=:cdrwa", "create /new 1 ACL"),
+        ("put foo bar", "put /foo bar"),
+    ] {
+        assert_eq!(tip_in(&user.script(&format!("quorate {line}")).stderr), Some(format!("quorate {tip}").as_str()));
+    }
     // A write with a condition must not become one without.
     assert_eq!(tip_in(&user.script("quorate set /new 1 -v 3").stderr), None);
     assert_eq!(user.script("quorate set /new 1 --output json").stderr.lines().count(), 1);
@@ -240,7 +268,8 @@ fn put_stores_the_exact_bytes_of_its_input() {
     let user = User::new();
     for (data, base64) in [(&b"line\n"[..], "bGluZQo=\n"), (b"\0\xff\r\n", "AP8NCg==\n"), (b"", "\n")] {
         let output = user.run(&["quorate", "put", "/a/b/c"], data);
-        assert_eq!((output.code, output.stdout.as_str(), output.stderr.as_str()), (0, "", ""));
+        assert_eq!((output.code, output.stdout.as_str()), (0, ""));
+        assert_eq!(output.stderr.starts_with("warning: there is no DATA"), data.is_empty(), "{output:?}");
         assert_eq!(user.script("quorate get --base64 /a/b/c").stdout, base64);
     }
     assert!(user.script("quorate put /a/b/c 1 --output json").stdout.contains(r#""created":false"#));
@@ -274,6 +303,8 @@ fn likely_mistakes_get_a_warning_and_keep_their_effect() {
     check("quorate create /h x 'jwt: local/alice:cdrwa'", "/h\n", "matches no caller: remove the space after `jwt:`");
     check("quorate create /i x jwt:lokal/alice:cdrwa", "/i\n", "the servers have no issuer `lokal`");
     check("quorate multi 'setAcl /c \"x509: CN=me:cdrwa\"'", "setAcl /c aversion=1\n", "remove the space");
+    let many = user.script("seq -f 'create /m%g x jwt:lokal/alice:cdrwa' 100 | quorate multi");
+    assert_eq!((many.code, many.stderr.lines().count()), (0, 1), "{many:?}");
     assert!(user.script("quorate token mint --key k --subject me --ttl 3600").stderr.contains("write 3600s"));
 
     let whoami = user.script("echo me:password > login && quorate --password-file login whoami");

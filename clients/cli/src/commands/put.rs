@@ -46,7 +46,12 @@ impl Put {
 
     pub(crate) async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
         self.explain_input();
+        let has_source = self.data.is_given();
         let data = self.data.or_stdin().read()?;
+        // A script whose variable is empty and unquoted gets here, too.
+        if !has_source && data.as_ref().is_some_and(Bytes::is_empty) {
+            print_message("warning: there is no DATA, and standard input is empty, so the znode gets empty data");
+        }
         let Written { is_created, stat } = write(client, &self.path, data).await?;
         if is_created {
             warn_if_open(client, &self.path).await;

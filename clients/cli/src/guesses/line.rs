@@ -28,6 +28,10 @@ impl<'a> Line<'a> {
         &self.words[index]
     }
 
+    pub(super) fn word_count(&self) -> usize {
+        self.words.len()
+    }
+
     pub(super) fn separator_index(&self) -> Option<usize> {
         self.words.iter().position(|word| word == SEPARATOR)
     }
@@ -151,11 +155,6 @@ impl<'a> Line<'a> {
     pub(super) fn argument(&self, id: &str) -> Option<String> {
         let matches = self.parse().ok()?;
         matches.subcommand()?.1.try_get_one::<String>(id).ok()?.cloned()
-    }
-
-    /// For a valid line: whether the command's flag with this id is set.
-    pub(super) fn has_flag(&self, id: &str) -> bool {
-        self.parse().is_ok_and(|matches| matches.subcommand().is_some_and(|(_, command)| command.get_flag(id)))
     }
 
     /// For a valid line: the index of the word that is the command's argument with this id.

@@ -54,6 +54,7 @@ pub(super) const COMMANDS: &[CommandRule] = &[
     command("defrag", "status", NO_COMPACTION),
     command("txn", "multi --help", ""),
     command("lease list", "sessions", ""),
+    command("lease revoke", "sessions --help", ""),
     command("lease", "register --help", SESSIONS),
     command("auth", "init --help", SECURITY),
     command("user", "init --help", SECURITY),
@@ -73,6 +74,10 @@ pub(super) const COMMANDS: &[CommandRule] = &[
     command("tls", "init --help", "`init` writes the certificates"),
     // zkCli.sh
     command("connect", "shell --help", "name the servers with --server"),
+    command("addauth", "whoami --help", "prove who you are with --password-file or --token-file"),
+    command("ruok", "status", ""),
+    command("srvr", "status", ""),
+    command("mntr", "status", ""),
     // The shell
     command("mkdir", "create", ""),
     command("touch", "create", ""),
@@ -86,6 +91,8 @@ pub(super) const COMMANDS: &[CommandRule] = &[
     command("chmod", "setAcl --help", ""),
     command("cd", "ls", "there is no current znode, so each command takes a whole path"),
     // Other words
+    command("tenant add", "tenant create", ""),
+    command("edit", "put --help", "`get` a znode into a file, and `put` the file back"),
     command("list", "ls", ""),
     command("keys", "ls -R", ""),
     command("read", "get", ""),
@@ -114,9 +121,10 @@ const fn option(
 const PREFIX: &[&str] = &["--prefix", "-recurse", "--recurse"];
 const RECURSIVE: &[&str] = &["-r", "-R", "--recursive"];
 const SUBTREES: &str = "znodes form a tree, so you name a subtree instead of a prefix";
-const ASKS: &str = "`deleteall` deletes a whole subtree, after a question";
+const ASKS: &str = "`deleteall` deletes a znode itself and all below it, after a question";
 
 pub(super) const OPTIONS: &[OptionRule] = &[
+    option(&["get", "tree"], &["--count-only"], "getAllChildrenNumber", ""),
     option(&["get", "tree"], &["--keys-only"], "ls -R", ""),
     option(&["get"], &["-keys"], "ls", ""),
     option(&["get"], PREFIX, "tree --data", SUBTREES),
@@ -126,7 +134,7 @@ pub(super) const OPTIONS: &[OptionRule] = &[
     option(&["get"], &["--rev"], "history --help", "`history` shows the earlier data of a znode"),
     option(&["ls"], &["-l", "-la", "-al", "-lh", "-lah"], "tree --depth 1 --data", ""),
     option(&["ls"], &["-r"], "ls -R", ""),
-    option(&["ls", "tree"], PREFIX, "", SUBTREES),
+    option(&["ls", "tree", "getAllChildrenNumber"], PREFIX, "", SUBTREES),
     option(&["ls"], &["-a", "-1"], "", ""),
     option(&["watch"], PREFIX, "watch -R", SUBTREES),
     option(&["watch"], &["-r"], "watch -R", ""),
@@ -138,7 +146,16 @@ pub(super) const OPTIONS: &[OptionRule] = &[
     option(&["delete", "deleteall"], &["-f", "--force"], "", ""),
     option(&["put", "set"], &["--lease", "-session", "-acquire"], "register --help", SESSIONS),
     option(&["put", "set"], &["--ttl"], "create --help", "`create` gives a new znode a time to live"),
-    option(&["put"], &["-cas", "-modify-index"], "set --help", "`set` writes under a condition"),
+    option(
+        &["put"],
+        &["-cas", "-modify-index"],
+        "set --help",
+        "`set` takes conditions, and `create` writes only a new znode",
+    ),
+    option(&["put"], &["-flags"], "put --help", "a znode has no flags"),
+    option(&["put", "delete"], &["--prev-kv"], "history --help", "`history` shows the earlier data of a znode"),
+    option(&["lock"], &["--ttl"], "lock --help", "--session-timeout says how long a lock outlasts its holder"),
+    option(&["ls"], &["-name", "-iname"], "search --help", ""),
     option(&["put"], &["-p", "--parents"], "", "it creates missing parents anyway"),
     option(&["set"], &["-p", "--parents"], "put", "`put` creates a znode and its parents if they are missing"),
     option(&["search"], &["-r", "-R", "-i", "-ri"], "", "it searches a subtree, in any case of letters"),

@@ -1,7 +1,7 @@
 //! Removes the suggestions of clap that lead astray.
 //!
-//! clap suggests every command that shares some letters with an unknown one, such as `restore` for `reset`. And for each
-//! unknown option, it explains how to pass that option as data.
+//! clap suggests every command that shares some letters with an unknown one, such as `restore` for `reset`. And for
+//! each unknown option, it explains how to pass that option as data.
 
 use clap::error::{ContextKind, ContextValue};
 use strsim::osa_distance;
