@@ -2111,7 +2111,9 @@ paths:
           type: boolean
       - name: from
         in: query
-        description: Start with the first change after this event id, or after this zxid, which may be decimal. Ignored if `Last-Event-ID` is present.
+        description: |-
+          Start with the first change after this event id, or after this zxid, which may be decimal. Ignored if
+          `Last-Event-ID` is present.
         required: false
         schema:
           type: string
@@ -6158,7 +6160,9 @@ paths:
           type: boolean
       - name: from
         in: query
-        description: Start with the first change after this event id, or after this zxid, which may be decimal. Ignored if `Last-Event-ID` is present.
+        description: |-
+          Start with the first change after this event id, or after this zxid, which may be decimal. Ignored if
+          `Last-Event-ID` is present.
         required: false
         schema:
           type: string

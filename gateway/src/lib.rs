@@ -156,7 +156,7 @@ fn reject_unknown_path(request: &Request, home: &'static str) -> Response {
     let hint = match url {
         "/v1/znodes" | "/v1/children" | "/v1/stats" | "/v1/acls" | "/v1/tree" | "/v1/search" | "/v1/history"
         | "/v1/sizes" => "; the root znode is at the same URL with a slash at the end",
-        "/health" | "/healthz" | "/ready" | "/live" | "/v1/health" | "/v1/status/leader" => {
+        "/health" | "/healthz" | "/ready" | "/live" | "/v1/health" => {
             "; /readyz says whether the server can take requests, and /livez whether it runs"
         }
         _ if ["/v1/kv/", "/v2/keys/", "/v3/kv/"].iter().any(|prefix| url.starts_with(prefix)) => {

@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 
 import { launch, serveEmptyPages } from "./harness/browser.mjs";
-import { button, Client, openConsole, proxyBelow, shows, showsValue, signIn } from "./harness/console.mjs";
-import { directory, Ensemble, quorate, Server, TIME_LIMIT_MS } from "./harness/processes.mjs";
+import { button, Client, dialog, openConsole, proxyBelow, shows, showsValue, signIn } from "./harness/console.mjs";
+import { directory, Ensemble, quorate, Server, TIME_LIMIT_MS, until } from "./harness/processes.mjs";
 
 /** Starts a browser for a user who has imported these CAs. */
 async function launchTrusting(t, authorities) {
@@ -42,19 +42,24 @@ test("a browser with the CA of a secure ensemble opens the console without a war
   }
 });
 
-test("behind a proxy that changes Host, the console loads, and says what to set for changes", async (t) => {
+test("behind a proxy that changes Host, the console works, or says what to set", async (t) => {
   // With this setting, a page may call only the host that it was loaded from.
   const server = await Server.start(t, { args: ["--insecure"] });
-  await new Client(server.http).put({ "/color": "blue" });
-  const base = await proxyBelow(t, "/q", server.http, { host: "upstream:7180" });
-  const page = await openConsole(t, base, "#/tree/color");
-  await showsValue(page, "blue");
+  const client = new Client(server.http);
+  await client.put({ "/color": "blue" });
+  const host = "upstream:7180";
+  let page = await openConsole(t, await proxyBelow(t, "/q", server.http, { host }), "#/tree/color");
   await button(page, "Edit").click();
   await page.getByRole("textbox", { name: /^Value/ }).fill("red");
   await button(page, /^Review/).click();
-  await button(page, "Save").click();
+  await button(dialog(page), "Save").click();
+  await until("the value is saved", async () => (await client.get("/color")) === "red");
+
+  // Browsers send this header only over TLS, or to loopback.
+  const withoutTls = await proxyBelow(t, "/q", server.http, { host, "sec-fetch-site": "" });
+  page = await openConsole(t, withoutTls, "#/tree/color");
+  await showsValue(page, "red");
   await shows(page, "proxy_set_header Host $http_host;");
-  assert.equal(await new Client(server.http).get("/color"), "blue");
 });
 
 test("a search says that parts were not searched", async (t) => {

@@ -66,11 +66,13 @@ export const connection = {
   lateRequests: 0,
   /** @type {string | undefined} Why the server accepts no writes. Reads then get its own state, however old. */
   unready: undefined,
+  /** @type {string | undefined} Why the server refuses this page, as it does behind some proxies, and what to set. */
+  originRefusal: undefined,
 };
 
 const conditions = new EventTarget();
 
-/** @param {Partial<Pick<typeof connection, "isReached" | "lateRequests" | "unready">>} condition */
+/** @param {Partial<Pick<typeof connection, "isReached" | "lateRequests" | "unready" | "originRefusal">>} condition */
 export function setCondition(condition) {
   if (Object.entries(condition).every(([name, value]) => Reflect.get(connection, name) === value)) return;
   Object.assign(connection, condition);
@@ -142,7 +144,12 @@ async function send(resource, options) {
     if (zxid) noteZxid(zxid, cluster);
     return response;
   }
-  if (response && isFromApi) throw new Problem(await response.json());
+  if (response && isFromApi) {
+    const problem = new Problem(await response.json());
+    // Reads that use POST fail, too, and the places that make them would only seem to lack a permission.
+    if (problem.code === "ORIGIN_REFUSED") setCondition({ originRefusal: problem.message });
+    throw problem;
+  }
   const detail = response ? `a proxy has answered with the status ${response.status}` : "the server does not answer";
   const isUnknown = !isRead && (!response || response.status >= 500);
   throw new Problem({ code: "UNREACHABLE", detail, status: response?.status, maybe_applied: isUnknown });

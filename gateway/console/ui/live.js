@@ -47,13 +47,14 @@ export function liveBadge(signal) {
 export function outageBanner(signal) {
   const element = h.div({ id: "outage", role: "status" });
   onCondition(() => {
-    const { isReached, unready } = connection;
+    const { isReached, unready, originRefusal } = connection;
     const stale = unready && [
       h.strong("This is the last known state, which may be out of date. "),
       `${format.sentence(unready)} `,
       manual("operating/trouble.md", "Read more"),
     ];
-    const text = isReached ? stale : "The server does not answer, so this page may be out of date. Trying again…";
+    const trouble = stale || (originRefusal && format.sentence(originRefusal));
+    const text = isReached ? trouble : "The server does not answer, so this page may be out of date. Trying again…";
     draw(element, text && note("bad", text));
   }, signal);
   return element;

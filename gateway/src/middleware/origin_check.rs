@@ -31,8 +31,8 @@ pub(crate) fn check(origins: &Origins, cors: &Cors, parts: &Parts) -> Result<(),
         let detail = format!("unknown host {host:?}: use localhost, or add the name to --http-hosts");
         return Err(Problem::rejection(Rejection::HostRefused, detail));
     }
-    // These files are the same for all, and no secret. Browsers send `Origin` for a script module, so behind a proxy that
-    // changes `Host`, the console could otherwise not even load to show the error.
+    // These files are the same for all, and no secret. Browsers send `Origin` for a script module, so behind a proxy
+    // that changes `Host`, the console could otherwise not even load to show the error.
     if parts.method.is_safe() && console::is_asset(parts.uri.path()) {
         return Ok(());
     }
@@ -52,6 +52,13 @@ fn check_origin(headers: &HeaderMap, cors: &Cors, is_allowed_host: impl Fn(&str)
     if cors.allowed_origin(headers).is_some() {
         return Ok(());
     }
+    let has_value =
+        |name: &HeaderName, value: &str| headers.get(name).is_some_and(|actual| actual.as_bytes() == value.as_bytes());
+    // The browser has compared the origins itself, which also works behind a proxy that changes `Host`. Pages cannot
+    // set this header. Browsers send it only over TLS or to loopback, so a page cannot get it by DNS rebinding either.
+    if has_value(&SEC_FETCH_SITE, "same-origin") {
+        return Ok(());
+    }
     let origin = read_single(headers, &ORIGIN);
     if let Some(origin) = origin.map_err(|detail| Problem::rejection(Rejection::OriginRefused, detail))? {
         // All sandboxed pages and local files have the origin `null`, which contains no host.
@@ -61,14 +68,12 @@ fn check_origin(headers: &HeaderMap, cors: &Cors, is_allowed_host: impl Fn(&str)
         }
         let detail = format!(
             "requests from pages of {origin:?} are not allowed: add this origin to the setting cors_origins \
-             (--cors-origins). If it is that of a proxy in front of this server, you can instead let the proxy pass the \
-             header Host on; in nginx, that is `proxy_set_header Host $http_host;`"
+             (--cors-origins). If it is that of a proxy in front of this server, you can instead let the proxy pass \
+             the header Host on; in nginx, that is `proxy_set_header Host $http_host;`"
         );
         return Err(Problem::rejection(Rejection::OriginRefused, detail));
     }
     // Browsers send some requests without `Origin`, for images for example. A link from another site is allowed.
-    let has_value =
-        |name: &HeaderName, value: &str| headers.get(name).is_some_and(|actual| actual.as_bytes() == value.as_bytes());
     if has_value(&SEC_FETCH_SITE, "cross-site") && !has_value(&SEC_FETCH_MODE, "navigate") {
         return Err(Problem::rejection(Rejection::OriginRefused, "cross-site requests are not allowed"));
     }
@@ -218,6 +223,17 @@ mod tests {
         assert_eq!(verdict(&[("origin", "http://any.example")]), Some("ORIGIN_REFUSED"));
         let fetch = |mode| verdict(&[("sec-fetch-site", "cross-site"), ("sec-fetch-mode", mode)]);
         assert_eq!((fetch("no-cors"), fetch("navigate")), (Some("ORIGIN_REFUSED"), None));
+    }
+
+    #[test]
+    fn only_the_browsers_word_of_the_same_origin_replaces_the_comparison() {
+        let from =
+            |host, site| verdict(&[("host", host), ("origin", "https://proxy.example"), ("sec-fetch-site", site)]);
+        assert_eq!(from("localhost", "same-origin"), None);
+        assert_eq!(from("evil.example", "same-origin"), Some("HOST_REFUSED"));
+        for site in ["same-site", "cross-site", "none", ""] {
+            assert_eq!(from("localhost", site), Some("ORIGIN_REFUSED"), "{site}");
+        }
     }
 
     #[test]

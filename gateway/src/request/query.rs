@@ -2,17 +2,17 @@
 
 use axum_extra::extract::Query;
 use http::Uri;
-use quorate_client::Reason;
 use serde::de::DeserializeOwned;
 
 use crate::problem::Problem;
 
-/// Parameters that people know from Consul, and what takes their place.
-const CONSUL_PARAMETERS: [(&str, &str); 5] = [
+/// Parameters that people know from Consul and etcd, and what takes their place.
+const FOREIGN_PARAMETERS: [(&str, &str); 6] = [
     ("recurse", "GET /v1/tree/PATH?with=data reads a subtree, and a DELETE or a watch takes recursive=true"),
     ("keys", "GET /v1/children/PATH lists the names"),
     ("raw", "GET /v1/znodes/PATH returns the raw data"),
-    ("cas", "a PUT or a DELETE takes version=NUMBER, or the header If-Match"),
+    ("cas", "POST writes only a new znode, and a PUT or a DELETE takes the ETag of a read in If-Match"),
+    ("prevExist", "POST writes only a new znode, and a PUT with `If-Match: *` only an existing one"),
     ("index", "GET /v1/watch?path=PATH&wait=30s waits for a change"),
 ];
 
@@ -22,9 +22,9 @@ pub(crate) fn parse<T: DeserializeOwned + Default>(uri: &Uri) -> Result<T, Probl
     // The parser treats an empty value as absent, so `?version=` would be a write without a condition.
     let is_bare = |pair: &&str| !pair.is_empty() && pair.split_once('=').is_none_or(|(_, value)| value.is_empty());
     if let Some(bare) = text.split('&').find(is_bare) {
-        return Err(without_value::<T>(bare.trim_end_matches('=')));
+        return Err(foreign_parameter(text).unwrap_or_else(|| without_value::<T>(bare.trim_end_matches('='))));
     }
-    deserialize(uri).map_err(|problem| with_translation(problem, text))
+    deserialize(uri).map_err(|problem| foreign_parameter(text).unwrap_or(problem))
 }
 
 fn deserialize<T: DeserializeOwned>(uri: &Uri) -> Result<T, Problem> {
@@ -38,18 +38,14 @@ fn deserialize<T: DeserializeOwned>(uri: &Uri) -> Result<T, Problem> {
 fn without_value<T: DeserializeOwned>(name: &str) -> Problem {
     let accepts = |value| format!("/?{name}={value}").parse().is_ok_and(|uri| deserialize::<T>(&uri).is_ok());
     let advice = if accepts("true") && !accepts("text") { format!(": write {name}=true") } else { String::new() };
-    with_translation(Problem::bad_arguments(format!("the parameter {name} has no value{advice}")), name)
+    Problem::bad_arguments(format!("the parameter {name} has no value{advice}"))
 }
 
-/// Adds what a parameter of Consul's API is called here, if the query has one.
-fn with_translation(problem: Problem, query: &str) -> Problem {
+/// The problem of a query that has one of the [`FOREIGN_PARAMETERS`].
+fn foreign_parameter(query: &str) -> Option<Problem> {
     let has_parameter = |name: &str| query.split('&').any(|pair| pair.split('=').next() == Some(name));
-    match CONSUL_PARAMETERS.iter().find(|(name, _)| has_parameter(name)) {
-        Some((name, advice)) => {
-            problem.with_advice(Reason::BadArguments, &format!("there is no {name} here: {advice}"))
-        }
-        None => problem,
-    }
+    let (name, advice) = FOREIGN_PARAMETERS.iter().find(|(name, _)| has_parameter(name))?;
+    Some(Problem::bad_arguments(format!("there is no parameter {name}: {advice}")))
 }
 
 /// Returns the value of the parameter `limit`. The servers check its maximum.

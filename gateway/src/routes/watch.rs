@@ -69,7 +69,8 @@ pub(crate) struct WatchParameters {
     /// Include the znode's data before each change or deletion.
     #[serde(default)]
     previous: bool,
-    /// Start with the first change after this event id, or after this zxid, which may be decimal. Ignored if `Last-Event-ID` is present.
+    /// Start with the first change after this event id, or after this zxid, which may be decimal. Ignored if
+    /// `Last-Event-ID` is present.
     #[param(min_length = 1, example = "0x100000007.0")]
     from: Option<String>,
     /// Long poll: return one JSON document as soon as there is an event, or after this time: `500ms`, `30s`, `1m`; at

@@ -382,7 +382,9 @@ pub(crate) async fn post(ForCaller(gateway): ForCaller, request: Request) -> Res
     let call = gateway.client.create(&*path, data).mode(mode).options(options);
     let call = if let Some(acl) = acl { call.acl(acl) } else { call };
     let call = if parameters.parents { call.parents() } else { call };
-    let created = call.send().await.map_err(|error| map_write_error(error, condition).with_path(&path))?;
+    let created = call.send().await.map_err(|error| {
+        map_write_error(error, condition).with_path(&path).with_advice(Reason::NodeExists, "PUT replaces its data")
+    })?;
     let written = WrittenZnode { created: true, stat: created.stat, zxid: created.zxid };
     Ok(written.build_response(&gateway, &created.path, content, permit.is_some()))
 }
