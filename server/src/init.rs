@@ -121,7 +121,10 @@ impl Init {
         })?;
         if self.hosts.len().is_multiple_of(2) {
             let count = self.hosts.len();
-            print_message(format_args!("warning: {count} servers survive no more failures than {} do", count - 1));
+            let fewer = count - 1;
+            print_message(format_args!(
+                "warning: an ensemble of {count} survives no more failures than one of {fewer}"
+            ));
         }
         Ok(next_steps::after_creation(directory, &self.hosts))
     }

@@ -64,7 +64,8 @@ impl Security {
         Ok(client.tls(Tls::new().ca_file(self.operator.ca_certificate())).token(self.operator.mint()?))
     }
 
-    /// Creates the sample tenant, and writes the settings for a shell. The ports may differ from those of the last start.
+    /// Creates the sample tenant, and writes the settings for a shell. The ports may differ from those of the last
+    /// start.
     pub(super) async fn prepare_users(&self, grpc: &[SocketAddr]) -> anyhow::Result<()> {
         let urls: Vec<String> = grpc.iter().map(|address| format!("https://{address}")).collect();
         let client = self.as_operator(Client::builder().addresses(&urls))?.build();

@@ -1,7 +1,7 @@
 //! `Authority`: the certificate authority (CA) of an ensemble, which signs a certificate for each host.
 //!
-//! Keys are ECDSA with the curve P-256. Every TLS library and browser accepts it, and a server signs a handshake with it
-//! many times faster than with RSA, which matters when all subscribers of a failed server arrive at once.
+//! Keys are ECDSA with the curve P-256. Every TLS library and browser accepts it, and a server signs a handshake with
+//! it many times faster than with RSA, which matters when all subscribers of a failed server arrive at once.
 
 use std::net::IpAddr;
 use std::path::Path;
@@ -18,6 +18,7 @@ use x509_cert::Certificate;
 use x509_cert::der::{Decode as _, Encode as _};
 use x509_cert::ext::pkix::SubjectAltName;
 use x509_cert::ext::pkix::name::GeneralName;
+use x509_cert::name::Name;
 
 use super::host::Host;
 
@@ -32,6 +33,8 @@ const BACKDATING: Duration = Duration::from_secs(60 * 60);
 pub(super) struct Authority {
     issuer: Issuer<'static, KeyPair>,
     expires: SystemTime,
+    /// The names of all CAs in the file of this one, including its own.
+    trusted_names: Vec<Name>,
 }
 
 /// A certificate in PEM.
@@ -44,6 +47,7 @@ pub(super) struct Issued {
 pub(super) struct HostCertificate {
     pub(super) public_key: SubjectPublicKeyInfo,
     pub(super) names: Vec<Host>,
+    issuer_name: Name,
     pub(super) expires: SystemTime,
 }
 
@@ -62,7 +66,8 @@ impl Authority {
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
         let certificate = params.self_signed(&key).context("cannot sign the certificate of the CA")?;
-        Ok((Authority { issuer: Issuer::new(params, key), expires }, certificate.pem()))
+        let trusted_names = vec![Certificate::from_der(certificate.der())?.tbs_certificate().subject().clone()];
+        Ok((Authority { issuer: Issuer::new(params, key), expires, trusted_names }, certificate.pem()))
     }
 
     /// Reads a CA. While a CA is being replaced, the file has several certificates, and the key selects one of them.
@@ -70,7 +75,9 @@ impl Authority {
         let cannot_use_key = || format!("cannot use the key of the CA, {}", key_file.display());
         let key = quorate_text::read_to_string(key_file).with_context(cannot_use_key)?;
         let key = KeyPair::from_pem(&key).with_context(cannot_use_key)?;
-        for (der, certificate) in read_certificates(certificate_file)? {
+        let certificates = read_certificates(certificate_file)?;
+        let trusted_names = certificates.iter().map(|(_, ca)| ca.tbs_certificate().subject().clone()).collect();
+        for (der, certificate) in certificates {
             if public_key_of(&certificate)? != key.subject_public_key_info() {
                 continue;
             }
@@ -78,9 +85,14 @@ impl Authority {
             ensure!(expires > SystemTime::now(), "the CA in {} has expired: replace it", certificate_file.display());
             let issuer = Issuer::from_ca_cert_der(&der, key);
             let issuer = issuer.with_context(|| format!("cannot use the CA in {}", certificate_file.display()))?;
-            return Ok(Authority { issuer, expires });
+            return Ok(Authority { issuer, expires, trusted_names });
         }
         bail!("{} is not the key of a certificate in {}", key_file.display(), certificate_file.display())
+    }
+
+    /// Whether the CA that has issued this certificate is still in the file.
+    pub(super) fn has_issuer_of(&self, certificate: &HostCertificate) -> bool {
+        self.trusted_names.contains(&certificate.issuer_name)
     }
 
     pub(super) fn key_pem(&self) -> String {
@@ -135,6 +147,7 @@ impl HostCertificate {
         Ok(HostCertificate {
             public_key: SubjectPublicKeyInfo::from_der(&public_key_of(certificate)?)?,
             names: names.context("it has an alternative name that is neither a host name nor an IP address")?,
+            issuer_name: certificate.tbs_certificate().issuer().clone(),
             expires: expiry_of(certificate),
         })
     }

@@ -80,7 +80,7 @@ impl EnsembleDirectory {
         for entry in fs::read_dir(&path).with_context(cannot_read)? {
             let name = entry.with_context(cannot_read)?.file_name();
             let host = name.to_str().and_then(|name| name.parse::<Host>().ok());
-            hosts.extend(host.filter(|host| self.host(host).path().is_dir()));
+            hosts.extend(host.filter(|host| self.has_directory_of(host)));
         }
         ensure!(!hosts.is_empty(), "{} has no directory of a host: copy the files back from the hosts", path.display());
         hosts.sort();
@@ -88,12 +88,19 @@ impl EnsembleDirectory {
         Ok(hosts)
     }
 
+    /// A copy such as `a.example.bak` has the name of a host, too, but the certificate of another one.
+    fn has_directory_of(&self, host: &Host) -> bool {
+        let directory = self.host(host);
+        let is_copy = HostCertificate::read(&directory.certificate()).is_ok_and(|found| !found.names.contains(host));
+        directory.path().is_dir() && !is_copy
+    }
+
     pub(crate) fn certificate_expiry(&self, host: &Host) -> anyhow::Result<SystemTime> {
         Ok(HostCertificate::read(&self.host(host).certificate())?.expires)
     }
 
-    /// Writes the keys, certificates and auth files of a new ensemble. `complete` can add files to the directory that it
-    /// gets, which is not yet in its place.
+    /// Writes the keys, certificates and auth files of a new ensemble. `complete` can add files to the directory that
+    /// it gets, which is not yet in its place.
     pub(crate) fn create(
         &self,
         hosts: &[Host],
@@ -160,6 +167,14 @@ impl EnsembleDirectory {
         }
         let authority = self.operator().authority()?;
         let (model, mut configuration, members) = self.read_configurations(&hosts)?;
+        for (id, address) in &members {
+            ensure!(
+                !address.starts_with(&format!("{}:", host.in_url())),
+                "{host} is the host of server {id} already: copy its files back to {}. If that server was removed, \
+                 delete the line `member.{id}` from the files of all hosts here",
+                target.path().display()
+            );
+        }
         let last_id = members.keys().next_back().map_or(0, |id| id.0);
         let id = ServerId(last_id.checked_add(1).context("there is no id after that of server 255")?);
         let peer_address = host.with_port(configuration.peer_port());
@@ -201,8 +216,8 @@ impl EnsembleDirectory {
         Ok(lists[0].iter().filter(is_shared).cloned().collect())
     }
 
-    /// Replaces the certificates of these hosts. A new certificate has the key and the names of the old one, so a server
-    /// needs only this one file, and never sees a certificate that does not fit its key.
+    /// Replaces the certificates of these hosts. A new certificate has the key and the names of the old one, so a
+    /// server needs only this one file, and never sees a certificate that does not fit its key.
     pub(crate) fn renew(&self, hosts: &[Host], alt_names: &[Host]) -> anyhow::Result<Vec<Renewed>> {
         let _lock = self.lock()?;
         let authority = self.operator().authority()?;
@@ -213,6 +228,13 @@ impl EnsembleDirectory {
             let path = directory.path();
             ensure!(path.is_dir(), "there is no directory {}. For a new host, use --add {host}", path.display());
             let old = HostCertificate::read(&directory.certificate())?;
+            // A CA is dropped if a key was stolen. A renewal would make that key valid again.
+            ensure!(
+                authority.has_issuer_of(&old),
+                "{} is from a CA that is no longer in {}: copy the certificate that {host} uses now to its place",
+                directory.certificate().display(),
+                self.operator().ca_certificate().display()
+            );
             let names = [old.names, with_host(host, alt_names)].concat();
             let new = authority.issue(&names, &old.public_key)?;
             new_files::create_private_directory(staged.host(host).path())?;
@@ -245,7 +267,7 @@ impl EnsembleDirectory {
     fn require_ensemble(&self) -> anyhow::Result<()> {
         ensure!(
             self.has_ensemble(),
-            "{} does not have the files of an ensemble: name the directory that `quorate init` has written with --dir",
+            "{} does not have the files of an ensemble: with --dir, name the directory that has `hosts` and `operator`",
             self.0.display()
         );
         Ok(())

@@ -27,9 +27,16 @@ impl Host {
         }
     }
 
-    /// Formats `host:port`.
+    /// Formats the host for a place before a colon, where an IPv6 address needs brackets.
+    pub(super) fn in_url(&self) -> String {
+        match self {
+            Host::Address(IpAddr::V6(address)) => format!("[{address}]"),
+            Host::Address(IpAddr::V4(_)) | Host::Name(_) => self.to_string(),
+        }
+    }
+
     pub(super) fn with_port(&self, port: u16) -> String {
-        address::join(&self.to_string(), port)
+        format!("{}:{port}", self.in_url())
     }
 }
 
@@ -49,7 +56,10 @@ impl FromStr for Host {
         }
         let name = text.strip_suffix('.').unwrap_or(text);
         if name.len() > NAME_BYTES_MAX || !name.split('.').all(is_label) {
-            return Err("a host name consists of letters, digits and hyphens, with dots between its parts".into());
+            return Err(
+                "a host name consists of letters, digits and hyphens, with dots between its parts, and has no wildcard"
+                    .into(),
+            );
         }
         let last_label = name.rsplit('.').next().unwrap_or(name);
         if last_label.bytes().all(|byte| byte.is_ascii_digit()) {
@@ -88,7 +98,9 @@ pub(super) fn check_list(hosts: &[Host]) -> Result<(), String> {
     let local = hosts.iter().find(|host| host.is_loopback());
     let remote = hosts.iter().find(|host| !host.is_loopback());
     if let (Some(local), Some(remote)) = (local, remote) {
-        return Err(format!("{remote} could not reach {local}: write the name that this host has on the network"));
+        return Err(format!(
+            "{local} is on loopback, where {remote} cannot reach it: use names on the network for all hosts"
+        ));
     }
     Ok(())
 }

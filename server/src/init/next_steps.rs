@@ -72,7 +72,8 @@ pub(super) fn after_addition(directory: &EnsembleDirectory, host: &Host, added: 
         "\
 The files of server {id} are in {files}.
 Its configuration and its auth file follow those in {model}.
-If you have changed these files on the servers, make the same changes here.
+Correct any setting that was meant only for that host. If you have changed these
+files on the servers, make the same changes here.
 
 1. Let the ensemble expect the server, for now without a vote:
 
@@ -118,9 +119,7 @@ pub(super) fn after_renewal(directory: &EnsembleDirectory, renewed: &[Renewed]) 
 
 /// Returns an indented line that copies a file or a directory to the user's home on a host.
 fn copy_command(source: &Path, host: &Host, name: &str) -> String {
-    // `scp` takes the text before a colon for a host, so an IPv6 address needs brackets.
-    let host = host.to_string();
-    let target = if host.contains(':') { format!("[{host}]:{name}") } else { format!("{host}:{name}") };
+    let target = format!("{}:{name}", host.in_url());
     format!("    scp -r {} {}\n", quote_path(source), quote(&target))
 }
 

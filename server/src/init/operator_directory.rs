@@ -1,5 +1,5 @@
-//! `OperatorDirectory`: the keys of the CA and for tokens, which no server needs, and the settings of a shell that signs
-//! its own tokens with them.
+//! `OperatorDirectory`: the keys of the CA and for tokens, which no server needs, and the settings of a shell that
+//! signs its own tokens with them.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -116,15 +116,15 @@ impl OperatorDirectory {
             r#"# Settings of the command line and the client libraries for {name}.
 # Read this file into your shell with `. FILE`. When the token has expired, after an hour, do so again.
 
-# Change this line if you move the directory.
+# The directory with the keys. If you move it, change this line.
 quorate_keys={keys}
 
 unset QUORATE_TOKEN_FILE QUORATE_PASSWORD_FILE QUORATE_TENANT QUORATE_CERT QUORATE_KEY QUORATE_SERVER_NAME
+export QUORATE_SERVER QUORATE_CA QUORATE_TOKEN
 QUORATE_SERVER={servers}
 QUORATE_CA="$quorate_keys/{CA_CERTIFICATE}"
 QUORATE_TOKEN=$(quorate token mint --key "$quorate_keys/{TOKEN_KEY}" \
     {options})
-export QUORATE_SERVER QUORATE_CA QUORATE_TOKEN
 "#
         )
     }

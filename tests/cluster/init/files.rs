@@ -72,7 +72,7 @@ fn wrong_names_and_failures_leave_nothing() {
         ("a.example ../b", 2, "write only the host"),
         ("a.example b_b", 2, "letters, digits and hyphens"),
         ("a.example A.example", 2, "named twice"),
-        ("a.example localhost", 2, "could not reach localhost"),
+        ("a.example localhost", 2, "localhost is on loopback"),
         ("a.example --server b", 2, "has no option --server"),
         ("--add a.example", 1, "--dir"),
         ("--renew", 1, "--dir"),
@@ -94,6 +94,15 @@ fn wrong_names_and_failures_leave_nothing() {
     terminal.run_failing(&format!("({with_small_files} quorate init --dir e --add d)"), 1, "quorate.toml");
     assert_eq!(terminal.run(STATE), before);
 
+    // A host whose directory is gone is still a member.
+    terminal.run("mv e/hosts/b kept");
+    terminal.run_failing("quorate init --dir e --add b", 1, "is the host of server 2");
+    terminal.run("mv kept e/hosts/b");
+
+    // After the CA was replaced because of a theft, the old keys must not get new certificates.
+    terminal.run("mkdir replaced && cp -a other/operator e/hosts replaced");
+    terminal.run_failing("quorate init --dir replaced --renew", 1, "is from a CA that is no longer in");
+
     terminal.run("echo damaged > e/hosts/c/server.pem");
     let before = terminal.run(STATE);
     terminal.run_failing("quorate init --dir e --renew", 1, "e/hosts/c/server.pem");
@@ -110,7 +119,7 @@ fn added_host_takes_over_edits_and_changes_no_file() {
     terminal.run(&format!(
         "sed -i '{edits}' e/hosts/c/quorate.toml && echo 'log = \"warn\" # ours' >> e/hosts/c/quorate.toml"
     ));
-    terminal.run("echo '# ours' >> e/hosts/c/auth.toml");
+    terminal.run("echo '# ours' >> e/hosts/c/auth.toml && cp -a e/hosts/a e/hosts/a.bak");
     let before = terminal.run(STATE);
     terminal.run("quorate init --dir e --add d & quorate init --dir e --add f; wait");
     assert_eq!(terminal.run(&format!("{STATE} | grep -v 'hosts/[df]'")), before);
@@ -138,6 +147,9 @@ fn renewal_replaces_only_certificates_and_keeps_the_old_ones() {
     terminal.run("quorate init --dir e --renew && cp -a e second && quorate init --dir e --renew b --alt-name more");
     let differences = terminal.run("diff -rq first e | grep -v server.pem");
     assert_eq!(differences, "Only in first/hosts/b: server.key");
+    let with_copy =
+        terminal.run("cp -a second/hosts/a second/hosts/a.bak && cp -a second copy && quorate init --dir copy --renew");
+    assert!(with_copy.contains("hosts/a/") && !with_copy.contains("a.bak"), "{with_copy}");
     terminal.run("cmp first/hosts/b/server.pem e/hosts/b/server.pem.old-1");
     terminal.run("cmp second/hosts/b/server.pem e/hosts/b/server.pem.old-2");
     terminal.run(

@@ -18,10 +18,10 @@ create_hosts() {
     mount --bind "$machines/hosts" /etc/hosts
     while read -r address host; do
         root=$machines/$host
-        mkdir -p "$root"/{etc,var/lib,var/log}/quorate "$root/home"
+        mkdir -p "$root"/{etc,var/lib,var/log}/quorate "$root/user"
         chown "$service_user" "$root"/var/{lib,log}/quorate
         # Debian gives the name of the host itself an address on loopback.
-        sed "s/.* $host/127.0.1.1 $host/" "$machines/hosts" > "$root/etc/hosts"
+        sed "s/.* $host/127.0.1.1 $host/" /etc/hosts > "$root/etc/hosts"
         printf 'root:x:0:0::/:\nquorate:x:%s:%s::/:\n' "$service_user" "$service_user" > "$root/etc/passwd"
         printf 'root:x:0:\nquorate:x:%s:\n' "$service_user" > "$root/etc/group"
         touch "/run/$host" && unshare --net="/run/$host" true
@@ -55,9 +55,9 @@ on() {
         mount --bind "$1/../bin" /usr/local/bin
         mount --bind "$2" /usr/local/bin/quorate
         for dir in etc var/lib var/log; do mount --bind "$1/$dir" "/$dir"; done
-        cd "$1/home"
+        cd "$1/user"
         exec sh -c "$3"' sh "$machines/$1" "$program" "$2"
 }
 
 # scp -r SOURCE HOST:NAME
-scp() { cp -r "$2" "$machines/${3%%:*}/home/${3#*:}"; }
+scp() { cp -r "$2" "$machines/${3%%:*}/user/${3#*:}"; }

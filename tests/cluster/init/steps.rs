@@ -146,6 +146,16 @@ fn manual_leads_to_an_ensemble_that_keeps_callers_in_their_places() {
     site.follow_page(section(include_str!("../../../docs/operating/init.md"), "Be the operator"));
     assert_eq!(site.terminal.run("quorate --tenant shop get /color"), "blue");
 
+    // A renewal after the replacement of the CA fits the keys that the hosts have got.
+    site.terminal.run("cp -a quorate-ensemble first");
+    site.follow_page(section(include_str!("../../../docs/operating/init.md"), "Replace the CA"));
+    site.terminal.run("quorate init --renew && cd quorate-ensemble/hosts/a.example");
+    site.terminal.run("openssl verify -x509_strict -CAfile ca.pem server.pem");
+    site.terminal.run("! cmp server.key ../../../first/hosts/a.example/server.key");
+    site.terminal
+        .run(r#"[ "$(openssl x509 -pubkey -noout -in server.pem)" = "$(openssl pkey -pubout -in server.key)" ]"#);
+    site.terminal.run("cd ../../.. && rm -r quorate-ensemble && mv first quorate-ensemble");
+
     // With the page's ACLs, a service outside of tenants can neither lock the operator out, nor limit others.
     site.terminal.run(BECOME_OPERATOR);
     site.follow_page(section(include_str!("../../../docs/operating/security.md"), "Callers outside of tenants"));

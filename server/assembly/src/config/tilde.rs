@@ -1,5 +1,5 @@
-//! Explains paths that begin with `~`. Only a shell replaces that by the home directory, and only at the start of a word,
-//! so in a file or in `--data-dir=~/q` it is an ordinary name.
+//! Explains paths that begin with `~`. Only a shell replaces that by the home directory, and only at the start of a
+//! word, so in a file or in `--data-dir=~/q` it is an ordinary name.
 //!
 //! The server does not replace it either, because servers may have their data in a directory with this name.
 
