@@ -23,7 +23,8 @@ async fn clients_of_all_languages_accept_the_certificates() {
     let servers: Value = serde_json::from_str(&BufReader::new(output).lines().next().unwrap().unwrap()).unwrap();
     let (_, port) = servers[0]["grpc"].as_str().unwrap().split_once(':').unwrap();
 
-    let (ca, token_file) = (dir.path().join("operator/ca.pem"), dir.path().join("token"));
+    let ca = dir.path().join("operator/ca.pem");
+    let token_file = dir.path().join("token");
     let mut mint = quorate_command();
     mint.args(["token", "mint", "--key", "operator/local.key", "--subject", "alice", "--tenant", "shop"]);
     std::fs::write(&token_file, mint.current_dir(&dir).output().unwrap().stdout).unwrap();

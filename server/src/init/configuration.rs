@@ -78,7 +78,9 @@ impl Configuration {
         let mut document = self.0.clone();
         document["server_id"] = value(i64::from(id.0));
         for (setting, _) in LISTENERS {
-            if let Some(port) = self.port_of(setting).filter(|_| self.follows_host(setting, host)) {
+            if self.follows_host(setting, host)
+                && let Some(port) = self.port_of(setting)
+            {
                 document[setting] = value(listening_address(host, port));
             }
         }

@@ -22,8 +22,9 @@ pub(super) fn after_creation(directory: &EnsembleDirectory, hosts: &[Host]) -> S
     let auth_file = quote_path(&directory.host(&hosts[0]).auth_file());
     let console = hosts[0].with_port(HTTP_PORT);
     let renew = renew_command(directory);
-    let (root, secrets, ca) = (directory.path(), operator.path(), operator.ca_certificate());
-    let (root, secrets, ca) = (root.display(), secrets.display(), ca.display());
+    let root = directory.path().display();
+    let secrets = operator.path().display();
+    let ca = operator.ca_certificate().display().to_string();
     format!(
         "\
 The files of the ensemble are in {root}.
@@ -66,8 +67,8 @@ pub(super) fn after_addition(directory: &EnsembleDirectory, host: &Host, added: 
     let start = start_commands();
     let settings = quote_path(&directory.operator().settings_file());
     let observer = quote(&format!("{id}={peer_address}:observer"));
-    let (files, model) = (files.path(), directory.host(model));
-    let (files, model) = (files.display(), model.path().display());
+    let files = files.path().display();
+    let model = directory.host(model).path().display().to_string();
     format!(
         "\
 The files of server {id} are in {files}.

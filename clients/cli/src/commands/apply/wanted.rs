@@ -107,9 +107,8 @@ fn read_file(file: &Path, limit: DataLimit<'_>, exclusions: &mut Exclusions) -> 
 /// A pipe from `unzip`, which serves for a single export, would join the files and lose their names.
 fn describe_zip(file: &Path) -> String {
     let archive = if file.as_os_str() == "-" { Path::new("FILE.zip") } else { file };
-    let directory = archive.with_extension("unzipped");
-    let (archive, directory) = (archive.to_string_lossy(), directory.to_string_lossy());
-    let unzip = shell_words::join(["unzip", &archive, "-d", &directory]);
+    let directory = archive.with_extension("unzipped").display().to_string();
+    let unzip = shell_words::join(["unzip", &archive.to_string_lossy(), "-d", &directory]);
     format!("{} is a zip archive: unpack it with `{unzip}`, and apply {directory} instead", file.display())
 }
 
