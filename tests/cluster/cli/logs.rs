@@ -58,7 +58,7 @@ fn log_dump_refuses_directories_without_a_log_and_changes_nothing() {
     let output = run_to_end(program(&["log", "dump", home.path().to_str().unwrap()]), b"");
     assert_eq!((output.code, output.stderr.contains("it has no meta record")), (1, true), "{output:?}");
     assert_eq!(std::fs::read_dir(home.path()).unwrap().count(), 0);
-    // The message for a zxid without `0x` suggests `0x7`.
-    let output = run_to_end(program(&["log", "dump", ".", "--from", "7"]), b"");
-    assert_eq!((output.code, output.stderr.contains("0x7")), (2, true), "{output:?}");
+    // Only a decimal zxid may lack `0x`.
+    let output = run_to_end(program(&["log", "dump", ".", "--from", "7f"]), b"");
+    assert_eq!((output.code, output.stderr.contains("write it as 0x")), (2, true), "{output:?}");
 }
