@@ -44,11 +44,11 @@ impl History {
                     printer.json(&ChangeDocument::new(&page, at, data_text))?;
                     continue;
                 }
+                let time = page.times_ms.get(at).map(|ms| format!(" time={}", Timestamp(*ms))).unwrap_or_default();
                 if self.recursive && txn.replace(change.zxid) != Some(change.zxid) {
-                    let time = page.times_ms.get(at).map(|ms| format!(" time={}", Timestamp(*ms)));
-                    printer.line(&format!("zxid={}{}", hex(change.zxid), time.unwrap_or_default()))?;
+                    printer.line(&format!("zxid={}{time}", hex(change.zxid)))?;
                 }
-                printer.line(&self.line(change))?;
+                printer.line(&self.line(change, &time))?;
             }
             // A group that is cut short must not pass for the whole txn.
             if self.recursive && page.changes.len() > remaining {
@@ -70,7 +70,8 @@ impl History {
         Ok(())
     }
 
-    fn line(&self, Event { kind, zxid, path, stat, data, previous_data, .. }: &Event) -> String {
+    /// `txn_time` is the field with the time of the txn, or empty if an old server has sent none.
+    fn line(&self, Event { kind, zxid, path, stat, data, previous_data, .. }: &Event, txn_time: &str) -> String {
         let (kind, is_deleted, zxid) = (kind.as_str(), *kind == EventKind::Deleted, hex(*zxid));
         // Without previous data, the value may have been another one that the server has not kept.
         let is_same = previous_data.is_some() && previous_data == data;
@@ -81,7 +82,7 @@ impl History {
             (true, true) => format!("  {kind} {path}{old}"),
             (true, false) if is_same => format!("  {kind} {path} version={} (version only)", stat.version),
             (true, false) => format!("  {kind} {path} {new}{old}"),
-            (false, true) => format!("{kind} zxid={zxid}{old}"),
+            (false, true) => format!("{kind} zxid={zxid}{txn_time}{old}"),
             (false, false) => format!("{kind} zxid={zxid} time={} {new}", Timestamp(stat.mtime_ms)),
         }
     }
