@@ -17,6 +17,7 @@ use quorate_tests::harness::{Server, WAIT_MAX};
 use serde_json::{Value, json};
 
 use super::{Cli, CommandOutput, RunningCommand, run_to_end};
+use crate::cluster::auth_files::AuthFiles;
 
 /// The value whose transaction a relay holds back.
 const HELD: &str = "from git";
@@ -30,7 +31,10 @@ struct Project {
 
 impl Project {
     fn new() -> Project {
-        let server = Server::start();
+        Project::of(Server::start())
+    }
+
+    fn of(server: Server) -> Project {
         let client = Client::builder().addresses([server.address("grpc")]).build();
         Project { dir: tempfile::tempdir().unwrap(), cli: Cli::of(&server), client, server }
     }
@@ -60,6 +64,9 @@ impl Project {
     fn command(&self, words: &str) -> Command {
         let mut command = self.cli.command(&Vec::from_iter(words.split_whitespace()));
         command.current_dir(self.dir.path());
+        // The settings of git on this machine must not count.
+        command.env("HOME", self.file("home")).env_remove("XDG_CONFIG_HOME").env_remove("GIT_CONFIG_GLOBAL");
+        command.env("GIT_CONFIG_SYSTEM", "/dev/null");
         command
     }
 
@@ -143,10 +150,12 @@ async fn one_refusal_changes_nothing_and_the_dry_run_says_so() {
     let it = Project::new();
     it.write("host", "a").write("password", "a").apply("", 0, "");
     it.write("host", "b").write("password", "b");
-    for acl in ["world:anyone:ra", "world:anyone:wa"] {
+    // A comparison needs only the right to read.
+    for (acl, comparison) in [("world:anyone:ra", 9), ("world:anyone:wa", 5)] {
         it.cli.run_ok(&["setAcl", "/app/password", acl]);
         let zxid = it.zxid().await;
-        it.apply("-n --exit-code", 5, "/app/password");
+        it.apply("-n --exit-code", comparison, "/app/password");
+        it.apply("-n", 5, "/app/password");
         it.apply("", 5, "/app/password");
         assert_eq!(it.zxid().await, zxid);
     }
@@ -158,6 +167,27 @@ async fn one_refusal_changes_nothing_and_the_dry_run_says_so() {
     it.apply("--prune", 0, "1 created, 0 updated, 1 deleted");
     it.cli.run_ok(&["create", "/private", "x", "ip:127.0.0.1:cdrwa"]);
     it.apply("--to /private/app -n", 0, "open to all");
+}
+
+#[test]
+fn monitor_compares_with_a_token_that_only_reads() {
+    let files = AuthFiles::create();
+    let it = Project::of(files.start_server());
+    let mut create_tenant = it.command("tenant create shop");
+    create_tenant.env("QUORATE_TOKEN", files.mint("--subject olga --scope cluster:admin,cluster:read"));
+    check(run_to_end(create_tenant, b""), 0, "");
+    let run = |scope: &str, options: &str, code, message| {
+        let mut command = it.command(&format!("apply . --to /app {options}"));
+        command.env("QUORATE_TOKEN", files.mint(&format!("--subject monitor --tenant shop --scope {scope}")));
+        check(run_to_end(command, b""), code, message)
+    };
+    it.write("host", "a").write("old", "a");
+    run("znode:read,znode:write", "", 0, "3 created");
+    run("znode:read", "--prune -n --exit-code", 0, "3 unchanged");
+    fs::rename(it.write("host", "b").file("old"), it.file("new")).unwrap();
+    let plan = run("znode:read", "--prune -n --exit-code", 9, "you may not write the difference");
+    assert_eq!(plan, "update /app/host\ncreate /app/new\ndelete /app/old\n");
+    run("znode:read", "--prune -n", 5, "znode:write");
 }
 
 #[tokio::test]

@@ -3,11 +3,13 @@
 mod archive;
 mod directory;
 mod exclusions;
+mod git_settings;
 mod guard;
 mod output;
 mod patterns;
 mod plan;
 mod present;
+mod shell_paths;
 mod transaction;
 mod wanted;
 
@@ -29,6 +31,7 @@ use crate::acl_rewrite::print_list;
 use crate::exit::Failure;
 use crate::exposure::warn_if_any_open;
 use crate::printer::Printer;
+use crate::report::print_message;
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -59,7 +62,7 @@ pub struct Apply {
     #[arg(long, value_name = "PATTERN")]
     exclude: Vec<String>,
 
-    /// Exclude what the .gitignore files of the directory's checkout match
+    /// Exclude what git ignores in the directory's checkout
     #[arg(long)]
     gitignore: bool,
 
@@ -71,7 +74,7 @@ pub struct Apply {
     #[arg(short = 'n', long)]
     dry_run: bool,
 
-    /// With --dry-run: exit with the code 9 if there is a difference
+    /// With --dry-run: exit with the code 9 if there is a difference, even one that you may not write
     #[arg(long, requires = "dry_run")]
     exit_code: bool,
 
@@ -117,7 +120,14 @@ impl Apply {
             if self.dry_run {
                 output::warn_of_exposure(&plan, &present, true);
                 printed = output::print(&plan, &self, written.is_ok(), printer);
-                written?;
+                match written {
+                    // A monitor that only compares needs no right to write.
+                    Err(Failure::Apply { error, .. }) if self.exit_code && error.reason() == Reason::NoAuth => {
+                        print_message(format_args!("warning: you may not write the difference: {}", error.message()));
+                    }
+                    Err(failure) => return Err(failure),
+                    Ok(_) => {}
+                }
                 let message = Some(format!("{} differs from {}", wanted.top, self.source.display()));
                 let is_drift = self.exit_code && !plan.changes.is_empty();
                 return if is_drift { Err(Failure::Ended { code: EXIT_DRIFT, message }) } else { printed };

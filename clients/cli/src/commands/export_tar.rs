@@ -49,6 +49,11 @@ const ATTRIBUTE: &str = "SCHILY.xattr.user.quorate";
 /// Pax key of a path that is too long for the header.
 const LONG_PATH: &str = "path";
 
+/// Begins the pax keys of a sparse file, whose entry has a made-up path and lacks the runs of zeros.
+pub(super) const SPARSE_PREFIX: &[u8] = b"GNU.sparse.";
+
+pub(super) const SPARSE_ADVICE: &str = "pack it again without --sparse, or with --no-read-sparse in bsdtar";
+
 /// Path in the header of an entry with [`LONG_PATH`].
 const SHORT_PATH: &str = "znodes/%long";
 
@@ -299,6 +304,7 @@ fn parse_extensions(content: &Bytes) -> Result<Extensions, String> {
                     extension.value().map_err(|error| format!("an attribute user.quorate is invalid: {error}"))?;
                 found.attributes = Some(text.to_owned());
             }
+            key if key.starts_with(SPARSE_PREFIX) => return Err(format!("it has a sparse file: {SPARSE_ADVICE}")),
             b"size" => return Err("an extended header changes a size".to_owned()),
             _ => {}
         }

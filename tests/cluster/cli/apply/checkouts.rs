@@ -31,6 +31,116 @@ fn excluded_files_are_neither_written_nor_pruned() {
     it.run("apply config --to /app --exclude [z-a]", 2, "--exclude");
 }
 
+/// Runs another program in the project's directory, without the user's settings, and returns its output.
+#[track_caller]
+fn output_of(it: &Project, line: &str) -> Vec<u8> {
+    let mut shell = Command::new("sh");
+    shell.args(["-ec", line]).current_dir(it.dir.path());
+    shell.env_clear().env("PATH", std::env::var_os("PATH").unwrap()).env("HOME", it.file("home"));
+    let output = shell.env("GIT_CONFIG_SYSTEM", "/dev/null").output().unwrap();
+    assert!(output.status.success(), "{line}: {}", String::from_utf8_lossy(&output.stderr));
+    output.stdout
+}
+
+#[test]
+fn path_of_the_shell_excludes_what_it_names() {
+    let it = Project::new();
+    it.write("config/host", "x").write("config/secrets/key", "x").write("config/a[1]/secrets/key", "x");
+    symlink("config", it.file("current")).unwrap();
+    let applies = |directory: &str, options: &str, file: &str| {
+        let mut command = it.command(&format!("apply --to /app -n {options}"));
+        command.current_dir(it.file(directory));
+        let plan = check(run_to_end(command, b""), 0, "dry run");
+        assert!(plan.contains("/app/host\n"), "{plan}");
+        plan.contains(&format!("/app/{file}\n"))
+    };
+    let absolute = it.file("config/secrets").display().to_string();
+    for path in ["config/secrets", "./config/secrets/", "current/secrets", "config/s*/key", "./secrets", &absolute] {
+        let options = format!("config --exclude {path}");
+        assert!(!applies("", &options, "secrets/key"), "{path}");
+        assert!(applies("", &options, "a[1]/secrets/key"), "{path}");
+    }
+    assert!(!applies("config", ". --exclude ../config/secrets", "secrets/key"));
+    assert!(!applies("config/a[1]", ".. --exclude secrets/key", "a[1]/secrets/key"));
+    assert!(applies("", "config --exclude key --exclude !config/secrets/key", "secrets/key"));
+
+    it.cli.run_ok(&["create", "-p", "/app/local/key", "x"]);
+    let plan = it.run("apply config --to /app -n --prune --exclude config/local", 0, "");
+    assert!(plan.contains("keep   /app/local: it is excluded\n"), "{plan}");
+
+    it.write("config/config/secrets/key", "x");
+    it.run("apply config --to /app -n --exclude config/secrets", 0, "write /config/secrets or ./config/secrets");
+    for (path, excluded, applied) in
+        [("/config/secrets", "config/secrets", "secrets"), ("./config/secrets", "secrets", "config/secrets")]
+    {
+        let options = format!("config --exclude {path}");
+        assert!(!applies("", &options, excluded) && applies("", &options, applied), "{path}");
+    }
+}
+
+#[test]
+fn path_of_the_shell_is_refused_for_an_archive_that_begins_below_it() {
+    let it = Project::new();
+    it.write("config/host", "x").write("config/secrets/key", "x");
+    output_of(&it, "tar -cf inside -C config . && tar -cf whole config");
+    it.run("apply inside --to /app --exclude config/secrets", 2, "write --exclude /secrets");
+    for options in [
+        "inside --exclude /secrets",
+        "inside --exclude ./secrets",
+        "inside --exclude secrets --exclude config/secrets",
+        "whole --exclude config/secrets",
+    ] {
+        let plan = it.run(&format!("apply --to /app -n {options}"), 0, "");
+        assert!(plan.ends_with("/host\n") && !plan.contains("secrets"), "{options}: {plan}");
+    }
+}
+
+#[test]
+fn settings_of_git_exclude_what_git_ignores() {
+    let it = Project::new();
+    for file in ["host", "a.KEY", "db/b.KEY", "db/.env", "kept.swp", "other.swp", "notes"] {
+        it.write(&format!("config/{file}"), "x");
+    }
+    it.write(".gitignore", "*.key\n!kept.swp\n").write("home/.config/git/ignore", ".env\n*.swp\n");
+    it.write("home/included", "[core]\nexcludesFile = ~/patterns\n").write("home/patterns", "notes\n");
+    it.write("own-patterns", "host\n");
+    for (setting, ignored) in [
+        ("git init -q", "db/.env other.swp"),
+        ("git config core.ignoreCase true", "a.KEY db/.env db/b.KEY other.swp"),
+        ("git config --global include.path included", "a.KEY db/b.KEY notes"),
+        ("git config core.excludesFile own-patterns", "a.KEY db/b.KEY host"),
+    ] {
+        let listed = output_of(&it, &format!("{setting}; cd config; git ls-files -o -i --exclude-standard"));
+        let ignored: Vec<&str> = ignored.split(' ').collect();
+        assert_eq!(Vec::from_iter(str::from_utf8(&listed).unwrap().lines()), ignored, "{setting}");
+
+        let all = it.run("apply config --to /app -n", 0, &format!("--gitignore:\n  {}\n", ignored.join("\n  ")));
+        let rest = it.run("apply config --to /app -n --gitignore", 0, "");
+        let excluded = all.lines().filter(|line| !rest.lines().any(|kept| kept == *line));
+        assert_eq!(Vec::from_iter(excluded.map(|line| line.trim_start_matches("create /app/"))), ignored);
+    }
+}
+
+#[test]
+fn archive_that_would_differ_from_its_directory_is_refused() {
+    let it = Project::new();
+    it.write("config/host", "x");
+    output_of(&it, "truncate -s 100000 config/holes");
+    for format in ["gnu", "pax --sparse-version 0.0", "pax --sparse-version 0.1", "pax --sparse-version 1.0"] {
+        output_of(&it, &format!("tar --sparse --format {format} -cf archive -C config ."));
+        it.run("apply archive --to /app", 1, "./holes is stored as a sparse file");
+        assert_eq!(it.run("apply archive --to /app -n --exclude /holes", 0, ""), "create /app\ncreate /app/host\n");
+    }
+
+    it.write("map/..2026/host", "x");
+    output_of(
+        &it,
+        "ln -s ..2026 map/..data; ln -s ..data/host map; tar -cf archive map; tar -cf files -C map/..data .",
+    );
+    it.run("apply archive --to /app", 1, "mounted ConfigMap");
+    assert_eq!(it.run("apply files --to /app", 0, ""), "create /app\ncreate /app/host\n");
+}
+
 #[test]
 fn export_returns_to_its_place_without_what_is_excluded() {
     let it = Project::new();

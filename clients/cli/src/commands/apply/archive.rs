@@ -6,11 +6,11 @@ use std::io::{self, Read};
 use bytes::Bytes;
 use tar::{Archive, EntryType};
 
-use super::directory::{GIT, ZNODES_MAX, child_of, znode_of};
+use super::directory::{GIT, MOUNTED_VERSION, ZNODES_MAX, child_of, znode_of};
 use super::exclusions::Exclusions;
 use super::plain_znode;
 use crate::commands::export_document::{Contents, DataLimit, Head, ImportedZnode, check_data_size};
-use crate::commands::export_tar::{DATA, HEAD, is_tar};
+use crate::commands::export_tar::{DATA, HEAD, SPARSE_ADVICE, SPARSE_PREFIX, is_tar};
 use crate::exposure::{lineage_of, parent_of};
 use crate::text::escape_line;
 
@@ -78,7 +78,10 @@ fn read_entries(input: impl Read, limit: DataLimit<'_>, exclusions: &mut Exclusi
     let (mut archive, mut entries) = (Archive::new(input), Entries::new());
     for entry in archive.entries().map_err(damaged)? {
         let mut entry = entry.map_err(damaged)?;
-        let name = String::from_utf8(entry.path_bytes().into_owned()).map_err(|_| "a name in it is not UTF-8")?;
+        let sparse_name = sparse_name_of(&mut entry).map_err(damaged)?;
+        let is_sparse = sparse_name.is_some();
+        let name = sparse_name.unwrap_or_else(|| entry.path_bytes().into_owned());
+        let name = String::from_utf8(name).map_err(|_| "a name in it is not UTF-8")?;
         let target = String::from_utf8_lossy(&entry.link_name_bytes().unwrap_or_default()).into_owned();
         let names = names_in(&name);
         let (path, kind) = (format!("/{}", names.join("/")), entry.header().entry_type());
@@ -88,6 +91,11 @@ fn read_entries(input: impl Read, limit: DataLimit<'_>, exclusions: &mut Exclusi
             _ if names.contains(&"..") => return Err(format!("{name} is outside of the archive")),
             _ if names == [HEAD] => return Err(format!("an export has to begin with {HEAD}")),
             _ if names.contains(&GIT) || exclusions.skips(&path, kind.is_dir()) => continue,
+            _ if is_sparse => return Err(format!("{name} is stored as a sparse file: {SPARSE_ADVICE}")),
+            EntryType::Symlink if names.last() == Some(&MOUNTED_VERSION) => {
+                let advice = "apply the directory itself, or pack only the files in that version";
+                return Err(format!("{name} is the present version of a mounted ConfigMap or Secret: {advice}"));
+            }
             EntryType::Directory => Entry::Directory,
             EntryType::Symlink => Entry::Link(target),
             // A hard link names an earlier entry.
@@ -117,6 +125,21 @@ fn read_entries(input: impl Read, limit: DataLimit<'_>, exclusions: &mut Exclusi
     // The library stops after the first empty block, and also at a cut between two entries.
     let rest = io::copy(&mut archive.into_inner(), &mut io::sink()).map_err(damaged)?;
     if rest < BLOCK_BYTES { Err("it is cut off: its end is missing".to_owned()) } else { Ok(entries) }
+}
+
+/// Returns the real name of an entry that is stored as a sparse file, and `None` for any other.
+fn sparse_name_of(entry: &mut tar::Entry<'_, impl Read>) -> io::Result<Option<Vec<u8>>> {
+    let mut name = entry.path_bytes().into_owned();
+    let mut is_sparse = entry.header().entry_type().is_gnu_sparse();
+    // A record that the library cannot parse, such as an attribute with a line break, says nothing about that.
+    for extension in entry.pax_extensions()?.into_iter().flatten().flatten() {
+        let Some(key) = extension.key_bytes().strip_prefix(SPARSE_PREFIX) else { continue };
+        is_sparse = true;
+        if key == b"name" {
+            name = extension.value_bytes().to_vec();
+        }
+    }
+    Ok(is_sparse.then_some(name))
 }
 
 fn names_in(path: &str) -> Vec<&str> {

@@ -14,7 +14,7 @@ use crate::text::escape_line;
 pub(super) const GIT: &str = ".git";
 
 /// In a mounted ConfigMap or Secret: the link to the present version, which Kubernetes replaces at each change.
-const MOUNTED_VERSION: &str = "..data";
+pub(super) const MOUNTED_VERSION: &str = "..data";
 
 /// A few links to directories can stand for more files than any server holds.
 pub(super) const ZNODES_MAX: usize = 1_000_000;

@@ -1,4 +1,4 @@
-//! `Patterns`: the rules of `--exclude`, or of a checkout's `.gitignore` files.
+//! `Patterns`: the rules of `--exclude`, or those by which git ignores the files of a checkout.
 //!
 //! Paths are relative to the top of the source, and begin with a slash.
 
@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use ignore::gitignore::{Gitignore, GitignoreBuilder};
 
 use super::directory::{GIT, at};
+use super::git_settings::GitSettings;
 use crate::exposure::lineage_of;
 
 #[derive(Default)]
@@ -22,6 +23,8 @@ struct Rules {
     globs: Gitignore,
     /// The rules of the directories above do not reach into a checkout.
     is_checkout: bool,
+    /// The setting of the checkout that the directory is in.
+    ignores_case: bool,
 }
 
 impl Patterns {
@@ -31,7 +34,7 @@ impl Patterns {
             // Only files have comments.
             add(&mut builder, &format!("{}{pattern}", if pattern.starts_with('#') { "\\" } else { "" }))?;
         }
-        let rules = Rules { globs: builder.build()?, is_checkout: false };
+        let rules = Rules { globs: builder.build()?, is_checkout: false, ignores_case: false };
         Ok(Patterns { top: PathBuf::new(), by_directory: [(PathBuf::new(), rules)].into() })
     }
 
@@ -39,18 +42,31 @@ impl Patterns {
     pub(super) fn enter(&mut self, top: &Path, path: &str) -> Result<(), String> {
         top.clone_into(&mut self.top);
         let above = (path == "/").then(|| top.ancestors().position(|it| it.join(GIT).exists())).flatten();
-        top.join(&path[1..]).ancestors().take(1 + above.unwrap_or(0)).try_for_each(|directory| self.load(directory))
+        let directory = top.join(&path[1..]);
+        let upwards: Vec<&Path> = directory.ancestors().take(1 + above.unwrap_or(0)).collect();
+        upwards.into_iter().rev().try_for_each(|directory| self.load(directory))
     }
 
     fn load(&mut self, directory: &Path) -> Result<(), String> {
-        let (mut builder, git) = (GitignoreBuilder::new("."), directory.join(GIT));
+        let git = directory.join(GIT);
+        let is_checkout = git.exists();
+        let GitSettings { excludes_file, ignores_case } = if is_checkout {
+            GitSettings::of(directory)
+        } else {
+            let parent = directory.parent().and_then(|parent| self.by_directory.get(parent));
+            GitSettings { excludes_file: None, ignores_case: parent.is_some_and(|parent| parent.ignores_case) }
+        };
+        let mut builder = GitignoreBuilder::new(".");
+        builder.case_insensitive(ignores_case).map_err(|error| at(directory, error))?;
         // In a submodule or a further work tree, files name the real directory.
         let named = |file: &Path| {
             Some(file.with_file_name(fs::read_to_string(file).ok()?.trim_start_matches("gitdir: ").trim_end()))
         };
         let own = named(&git).unwrap_or_else(|| git.clone());
         let shared = named(&own.join("commondir")).unwrap_or(own);
-        for file in [shared.join("info/exclude"), directory.join(".gitignore")].iter().filter(|it| it.is_file()) {
+        // A later pattern overrules an earlier one.
+        let files = [excludes_file, Some(shared.join("info/exclude")), Some(directory.join(".gitignore"))];
+        for file in files.iter().flatten().filter(|file| file.is_file()) {
             let bytes = fs::read(file).map_err(|error| at(file, error))?;
             for line in String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').lines() {
                 // For git, an invalid pattern matches nothing.
@@ -58,7 +74,7 @@ impl Patterns {
             }
         }
         let globs = builder.build().map_err(|error| at(directory, error))?;
-        self.by_directory.insert(directory.to_owned(), Rules { globs, is_checkout: git.exists() });
+        self.by_directory.insert(directory.to_owned(), Rules { globs, is_checkout, ignores_case });
         Ok(())
     }
 

@@ -11,7 +11,7 @@ use quorate_client::{Client, TreeNode};
 
 use super::directory::child_of;
 use super::exclusions::Exclusions;
-use super::{Apply, archive, directory};
+use super::{Apply, archive, directory, shell_paths};
 use crate::commands::export_document::{Contents, DataLimit, ImportedZnode};
 use crate::commands::export_file::{self, GZIP, ZIP};
 use crate::commands::export_tar::DATA;
@@ -34,7 +34,8 @@ impl Wanted {
     pub(super) async fn read(client: &Client, options: &Apply) -> Result<Wanted, Failure> {
         let (file, name) = (&options.source, options.source.display());
         let is_directory = !options.reads_stdin() && file.is_dir();
-        let mut exclusions = Exclusions::new(&options.exclude, options.gitignore)?;
+        let patterns = shell_paths::with_translations(&options.exclude, is_directory.then_some(file));
+        let mut exclusions = Exclusions::new(&patterns, options.gitignore)?;
         let (sender, receiver) = mpsc::channel();
         let reader = move |file: &Path, limit: DataLimit<'_>| {
             let read = match is_directory {
@@ -57,6 +58,10 @@ impl Wanted {
         }
         source::check_unique(file, &nodes)?;
         let top = options.to.clone().unwrap_or(top);
+        if has_files && !is_directory {
+            let applied = nodes.iter().map(|node| below(&top, &node.path)).collect();
+            shell_paths::check_against_archive(&options.exclude, &applied).map_err(Failure::Usage)?;
+        }
         // An export shows whether its top was empty, or its children were left out.
         let was_empty = matches!(&nodes[..], [only] if only.num_children.map(u64::from) == Some(ephemeral));
         if !has_files && !options.exclude.is_empty() {

@@ -110,6 +110,7 @@ fn hostile_archives_are_rejected() {
     check_entry(b"znodes/b", file, &vec![0; DATA_BYTES_MAX + 1], "has 16777129 bytes");
     check_entry(b"x", EntryType::XHeader, &vec![0; EXTENSIONS_BYTES_MAX + 1], "an extended header has 4194305 bytes");
     check_entry(b"x", EntryType::XHeader, b"12 size=100\n", "changes a size");
+    check_entry(b"x", EntryType::XHeader, b"22 GNU.sparse.major=1\n", "it has a sparse file");
     check_entry(b"znodes/b", file, b"", "it has 9 znodes instead of 8");
 
     // The header of the entry declares more data than the archive has.
