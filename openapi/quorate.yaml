@@ -5941,6 +5941,8 @@ paths:
         response is one JSON document, or with `Accept: application/x-ndjson` one line for each znode and one for the end.
         A failure can interrupt the response: it is complete only if the document is valid JSON, or if the last line is the
         one for the end.
+
+        With `at`, the subtree has the znodes that the client could read then and may read now.
       operationId: getTree
       parameters:
       - name: depth
@@ -5976,6 +5978,15 @@ paths:
         schema:
           type: boolean
         example: false
+      - name: at
+        in: query
+        description: |-
+          Get the subtree as it was: after the txn with this zxid, which may be decimal, or at this time (RFC 3339). The
+          status is 410 if the server's history does not reach back that far. Default: the present subtree.
+        required: false
+        schema:
+          type: string
+          minLength: 1
       - name: consistency
         in: query
         description: 'Required freshness of the state. Default: `session`.'
@@ -7915,6 +7926,23 @@ components:
           description: For ZooKeeper clients.
           example: s4.example:2181
       additionalProperties: false
+    Author:
+      type: object
+      description: Who has made a txn.
+      required:
+      - kind
+      properties:
+        identity:
+          type: string
+          description: 'For `verified` and `unverified`: the identity, as `SCHEME:ID`.'
+          example: jwt:corp/alice
+        kind:
+          type: string
+          description: |-
+            `verified`: a token, a certificate or a SASL login has proved the identity. `unverified`: the caller has chosen
+            it along with a password, as any client can. `anonymous`: the caller had no credentials. `expiry`: a session or a
+            znode has expired. `server`: other work of the servers.
+          example: verified
     Certificate:
       type: object
       description: A certificate that a server presents.
@@ -9397,6 +9425,13 @@ components:
       - encoding
       - previous
       properties:
+        author:
+          oneOf:
+          - $ref: '#/components/schemas/Author'
+            description: |-
+              Who has made the txn. Null if the servers did not record that: see their setting `record_authors`. Servers up to
+              0.1.5 leave it out.
+          - type: 'null'
         data:
           type:
           - string
@@ -9412,6 +9447,12 @@ components:
           description: Index of the change within its txn.
           example: 0
           minimum: 0
+        mode:
+          type: string
+          description: |-
+            The kind of the znode: `persistent`, `ephemeral`, `container` or `ttl`. Missing if the server has read the change
+            from its log at its start. Servers up to 0.1.5 leave it out.
+          example: persistent
         path:
           type: string
           description: The znode. Servers up to 0.1.4 leave it out.

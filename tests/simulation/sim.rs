@@ -161,6 +161,7 @@ const REQUIRED_EVENTS: &[&str] = &[
     "recoveries undone by the operator",
     "flipped record x leading",
     "checks of all files",
+    "trees of the past",
 ];
 
 fn repeat_command(seed: u64) -> String {

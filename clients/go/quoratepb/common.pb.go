@@ -274,7 +274,7 @@ const (
 	// The deadline has passed. `maybe_applied` tells whether a write may have been applied (OperationTimeout,
 	// DEADLINE_EXCEEDED, 504).
 	ErrorReason_ERROR_REASON_DEADLINE_EXCEEDED ErrorReason = 20
-	// The watch history no longer includes the requested start (OUT_OF_RANGE, 410).
+	// The history does not reach back to the start of a watch, or to a tree of the past (OUT_OF_RANGE, 410).
 	ErrorReason_ERROR_REASON_COMPACTED ErrorReason = 21
 	// The client read the events of a watch, or a streamed tree, too slowly (ABORTED, 503).
 	ErrorReason_ERROR_REASON_LAGGED ErrorReason = 22

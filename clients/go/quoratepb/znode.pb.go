@@ -76,6 +76,71 @@ func (SearchTarget) EnumDescriptor() ([]byte, []int) {
 	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{0}
 }
 
+// What is known about the author of a txn.
+type AuthorKind int32
+
+const (
+	// The txn names no author: the leader's setting `record_authors` was off, or not all servers supported it yet.
+	AuthorKind_AUTHOR_KIND_UNSPECIFIED AuthorKind = 0
+	// A caller whose token, certificate or SASL login has proved the identity.
+	AuthorKind_AUTHOR_KIND_VERIFIED AuthorKind = 1
+	// A caller who has chosen the identity along with a password, as any client can.
+	AuthorKind_AUTHOR_KIND_UNVERIFIED AuthorKind = 2
+	// A caller without credentials.
+	AuthorKind_AUTHOR_KIND_ANONYMOUS AuthorKind = 3
+	// The leader has ended a session that had expired, or has deleted expired containers and TTL znodes.
+	AuthorKind_AUTHOR_KIND_EXPIRY AuthorKind = 4
+	// Any other work of the servers, such as deleting the znodes of a deleted tenant.
+	AuthorKind_AUTHOR_KIND_SERVER AuthorKind = 5
+)
+
+// Enum value maps for AuthorKind.
+var (
+	AuthorKind_name = map[int32]string{
+		0: "AUTHOR_KIND_UNSPECIFIED",
+		1: "AUTHOR_KIND_VERIFIED",
+		2: "AUTHOR_KIND_UNVERIFIED",
+		3: "AUTHOR_KIND_ANONYMOUS",
+		4: "AUTHOR_KIND_EXPIRY",
+		5: "AUTHOR_KIND_SERVER",
+	}
+	AuthorKind_value = map[string]int32{
+		"AUTHOR_KIND_UNSPECIFIED": 0,
+		"AUTHOR_KIND_VERIFIED":    1,
+		"AUTHOR_KIND_UNVERIFIED":  2,
+		"AUTHOR_KIND_ANONYMOUS":   3,
+		"AUTHOR_KIND_EXPIRY":      4,
+		"AUTHOR_KIND_SERVER":      5,
+	}
+)
+
+func (x AuthorKind) Enum() *AuthorKind {
+	p := new(AuthorKind)
+	*p = x
+	return p
+}
+
+func (x AuthorKind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (AuthorKind) Descriptor() protoreflect.EnumDescriptor {
+	return file_quorate_v1_znode_proto_enumTypes[1].Descriptor()
+}
+
+func (AuthorKind) Type() protoreflect.EnumType {
+	return &file_quorate_v1_znode_proto_enumTypes[1]
+}
+
+func (x AuthorKind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use AuthorKind.Descriptor instead.
+func (AuthorKind) EnumDescriptor() ([]byte, []int) {
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{1}
+}
+
 // See ZnodeService.Create.
 type CreateRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1107,6 +1172,17 @@ type StreamTreeRequest struct {
 	// Report the modes with which to create copies. A container with `keep_value` then has the mode TTL and the reserved
 	// `ttl_ms` 999,999,999,937. Otherwise it is PERSISTENT while it has data, and a CONTAINER while it has none.
 	ForCopy bool `protobuf:"varint,5,opt,name=for_copy,json=forCopy,proto3" json:"for_copy,omitempty"`
+	// Stream the tree as it was. The caller gets the znodes that it could read then and may read now. The call fails with
+	// COMPACTED if the server's history does not reach back that far. Default: the present tree.
+	//
+	// Servers up to 0.1.5 ignore this, and answer for the present. So accept neither znodes nor the error NO_NODE unless
+	// the first response repeats this field.
+	//
+	// Types that are valid to be assigned to At:
+	//
+	//	*StreamTreeRequest_AtZxid
+	//	*StreamTreeRequest_AtTimeMs
+	At isStreamTreeRequest_At `protobuf_oneof:"at"`
 	// Default: none.
 	Options       *RequestOptions `protobuf:"bytes,15,opt,name=options,proto3,oneof" json:"options,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1178,12 +1254,56 @@ func (x *StreamTreeRequest) GetForCopy() bool {
 	return false
 }
 
+func (x *StreamTreeRequest) GetAt() isStreamTreeRequest_At {
+	if x != nil {
+		return x.At
+	}
+	return nil
+}
+
+func (x *StreamTreeRequest) GetAtZxid() uint64 {
+	if x != nil {
+		if x, ok := x.At.(*StreamTreeRequest_AtZxid); ok {
+			return x.AtZxid
+		}
+	}
+	return 0
+}
+
+func (x *StreamTreeRequest) GetAtTimeMs() int64 {
+	if x != nil {
+		if x, ok := x.At.(*StreamTreeRequest_AtTimeMs); ok {
+			return x.AtTimeMs
+		}
+	}
+	return 0
+}
+
 func (x *StreamTreeRequest) GetOptions() *RequestOptions {
 	if x != nil {
 		return x.Options
 	}
 	return nil
 }
+
+type isStreamTreeRequest_At interface {
+	isStreamTreeRequest_At()
+}
+
+type StreamTreeRequest_AtZxid struct {
+	// The state with all txns up to and including this zxid.
+	AtZxid uint64 `protobuf:"varint,6,opt,name=at_zxid,json=atZxid,proto3,oneof"`
+}
+
+type StreamTreeRequest_AtTimeMs struct {
+	// The state after the last txn whose time on the leader's clock is not later than this, in milliseconds since the
+	// Unix epoch.
+	AtTimeMs int64 `protobuf:"varint,7,opt,name=at_time_ms,json=atTimeMs,proto3,oneof"`
+}
+
+func (*StreamTreeRequest_AtZxid) isStreamTreeRequest_At() {}
+
+func (*StreamTreeRequest_AtTimeMs) isStreamTreeRequest_At() {}
 
 // See ZnodeService.StreamTree. A complete stream ends after the last znode; an interrupted one ends with an error.
 type StreamTreeResponse struct {
@@ -1194,7 +1314,15 @@ type StreamTreeResponse struct {
 	Zxid uint64 `protobuf:"varint,2,opt,name=zxid,proto3" json:"zxid,omitempty"`
 	// Parents before their children, siblings ordered by the bytes of their names. Znodes that the caller may not read
 	// are left out, with their descendants.
-	Nodes         []*TreeNode `protobuf:"bytes,3,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	Nodes []*TreeNode `protobuf:"bytes,3,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	// The field `at` of the request, as the confirmation that this is a tree of the past. If the root did not exist then,
+	// one response without znodes comes before the error NO_NODE.
+	//
+	// Types that are valid to be assigned to At:
+	//
+	//	*StreamTreeResponse_AtZxid
+	//	*StreamTreeResponse_AtTimeMs
+	At            isStreamTreeResponse_At `protobuf_oneof:"at"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1249,6 +1377,49 @@ func (x *StreamTreeResponse) GetNodes() []*TreeNode {
 	}
 	return nil
 }
+
+func (x *StreamTreeResponse) GetAt() isStreamTreeResponse_At {
+	if x != nil {
+		return x.At
+	}
+	return nil
+}
+
+func (x *StreamTreeResponse) GetAtZxid() uint64 {
+	if x != nil {
+		if x, ok := x.At.(*StreamTreeResponse_AtZxid); ok {
+			return x.AtZxid
+		}
+	}
+	return 0
+}
+
+func (x *StreamTreeResponse) GetAtTimeMs() int64 {
+	if x != nil {
+		if x, ok := x.At.(*StreamTreeResponse_AtTimeMs); ok {
+			return x.AtTimeMs
+		}
+	}
+	return 0
+}
+
+type isStreamTreeResponse_At interface {
+	isStreamTreeResponse_At()
+}
+
+type StreamTreeResponse_AtZxid struct {
+	// As in the request.
+	AtZxid uint64 `protobuf:"varint,4,opt,name=at_zxid,json=atZxid,proto3,oneof"`
+}
+
+type StreamTreeResponse_AtTimeMs struct {
+	// As in the request.
+	AtTimeMs int64 `protobuf:"varint,5,opt,name=at_time_ms,json=atTimeMs,proto3,oneof"`
+}
+
+func (*StreamTreeResponse_AtZxid) isStreamTreeResponse_At() {}
+
+func (*StreamTreeResponse_AtTimeMs) isStreamTreeResponse_At() {}
 
 // One znode of a streamed tree.
 type TreeNode struct {
@@ -1708,7 +1879,13 @@ type ListChangesResponse struct {
 	Recursive bool `protobuf:"varint,6,opt,name=recursive,proto3" json:"recursive,omitempty"`
 	// For each of `changes`, the time of its txn on the leader's clock, in milliseconds since the Unix epoch. Servers up
 	// to 0.1.4 send none.
-	TimesMs       []int64 `protobuf:"varint,7,rep,packed,name=times_ms,json=timesMs,proto3" json:"times_ms,omitempty"`
+	TimesMs []int64 `protobuf:"varint,7,rep,packed,name=times_ms,json=timesMs,proto3" json:"times_ms,omitempty"`
+	// For each of `changes`, who has made its txn. Servers up to 0.1.5 send none.
+	Authors []*Author `protobuf:"bytes,8,rep,name=authors,proto3" json:"authors,omitempty"`
+	// For each of `changes`, the kind of its znode; never a sequential mode. UNSPECIFIED if the server has read the change
+	// from its log at its start. A container with `keep_value` is PERSISTENT if it has data before or after the change.
+	// Servers up to 0.1.5 send none.
+	Modes         []CreateMode `protobuf:"varint,9,rep,packed,name=modes,proto3,enum=quorate.v1.CreateMode" json:"modes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1792,6 +1969,75 @@ func (x *ListChangesResponse) GetTimesMs() []int64 {
 	return nil
 }
 
+func (x *ListChangesResponse) GetAuthors() []*Author {
+	if x != nil {
+		return x.Authors
+	}
+	return nil
+}
+
+func (x *ListChangesResponse) GetModes() []CreateMode {
+	if x != nil {
+		return x.Modes
+	}
+	return nil
+}
+
+// Who has made a txn.
+type Author struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// What is known about the author.
+	Kind AuthorKind `protobuf:"varint,1,opt,name=kind,proto3,enum=quorate.v1.AuthorKind" json:"kind,omitempty"`
+	// For VERIFIED and UNVERIFIED: the identity, as `SCHEME:ID`. It contains no secret, and no hash of one.
+	Identity      string `protobuf:"bytes,2,opt,name=identity,proto3" json:"identity,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Author) Reset() {
+	*x = Author{}
+	mi := &file_quorate_v1_znode_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Author) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Author) ProtoMessage() {}
+
+func (x *Author) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_znode_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Author.ProtoReflect.Descriptor instead.
+func (*Author) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *Author) GetKind() AuthorKind {
+	if x != nil {
+		return x.Kind
+	}
+	return AuthorKind_AUTHOR_KIND_UNSPECIFIED
+}
+
+func (x *Author) GetIdentity() string {
+	if x != nil {
+		return x.Identity
+	}
+	return ""
+}
+
 // See ZnodeService.GetAcl.
 type GetAclRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1805,7 +2051,7 @@ type GetAclRequest struct {
 
 func (x *GetAclRequest) Reset() {
 	*x = GetAclRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[21]
+	mi := &file_quorate_v1_znode_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1817,7 +2063,7 @@ func (x *GetAclRequest) String() string {
 func (*GetAclRequest) ProtoMessage() {}
 
 func (x *GetAclRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[21]
+	mi := &file_quorate_v1_znode_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1830,7 +2076,7 @@ func (x *GetAclRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAclRequest.ProtoReflect.Descriptor instead.
 func (*GetAclRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{21}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *GetAclRequest) GetPath() string {
@@ -1862,7 +2108,7 @@ type GetAclResponse struct {
 
 func (x *GetAclResponse) Reset() {
 	*x = GetAclResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[22]
+	mi := &file_quorate_v1_znode_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1874,7 +2120,7 @@ func (x *GetAclResponse) String() string {
 func (*GetAclResponse) ProtoMessage() {}
 
 func (x *GetAclResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[22]
+	mi := &file_quorate_v1_znode_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1887,7 +2133,7 @@ func (x *GetAclResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAclResponse.ProtoReflect.Descriptor instead.
 func (*GetAclResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{22}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *GetAclResponse) GetHeader() *ReplyHeader {
@@ -1933,7 +2179,7 @@ type SetAclRequest struct {
 
 func (x *SetAclRequest) Reset() {
 	*x = SetAclRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[23]
+	mi := &file_quorate_v1_znode_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1945,7 +2191,7 @@ func (x *SetAclRequest) String() string {
 func (*SetAclRequest) ProtoMessage() {}
 
 func (x *SetAclRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[23]
+	mi := &file_quorate_v1_znode_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1958,7 +2204,7 @@ func (x *SetAclRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAclRequest.ProtoReflect.Descriptor instead.
 func (*SetAclRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{23}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SetAclRequest) GetPath() string {
@@ -2038,7 +2284,7 @@ type SetAclResponse struct {
 
 func (x *SetAclResponse) Reset() {
 	*x = SetAclResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[24]
+	mi := &file_quorate_v1_znode_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2050,7 +2296,7 @@ func (x *SetAclResponse) String() string {
 func (*SetAclResponse) ProtoMessage() {}
 
 func (x *SetAclResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[24]
+	mi := &file_quorate_v1_znode_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2063,7 +2309,7 @@ func (x *SetAclResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAclResponse.ProtoReflect.Descriptor instead.
 func (*SetAclResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{24}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *SetAclResponse) GetHeader() *ReplyHeader {
@@ -2099,7 +2345,7 @@ type CheckRequest struct {
 
 func (x *CheckRequest) Reset() {
 	*x = CheckRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[25]
+	mi := &file_quorate_v1_znode_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2111,7 +2357,7 @@ func (x *CheckRequest) String() string {
 func (*CheckRequest) ProtoMessage() {}
 
 func (x *CheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[25]
+	mi := &file_quorate_v1_znode_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2124,7 +2370,7 @@ func (x *CheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRequest.ProtoReflect.Descriptor instead.
 func (*CheckRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{25}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CheckRequest) GetPath() string {
@@ -2202,7 +2448,7 @@ type CheckResponse struct {
 
 func (x *CheckResponse) Reset() {
 	*x = CheckResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[26]
+	mi := &file_quorate_v1_znode_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2214,7 +2460,7 @@ func (x *CheckResponse) String() string {
 func (*CheckResponse) ProtoMessage() {}
 
 func (x *CheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[26]
+	mi := &file_quorate_v1_znode_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2227,7 +2473,7 @@ func (x *CheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckResponse.ProtoReflect.Descriptor instead.
 func (*CheckResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{26}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{27}
 }
 
 // See ZnodeService.Multi.
@@ -2243,7 +2489,7 @@ type MultiRequest struct {
 
 func (x *MultiRequest) Reset() {
 	*x = MultiRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[27]
+	mi := &file_quorate_v1_znode_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2255,7 +2501,7 @@ func (x *MultiRequest) String() string {
 func (*MultiRequest) ProtoMessage() {}
 
 func (x *MultiRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[27]
+	mi := &file_quorate_v1_znode_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2268,7 +2514,7 @@ func (x *MultiRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MultiRequest.ProtoReflect.Descriptor instead.
 func (*MultiRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{27}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *MultiRequest) GetOperations() []*MultiOperation {
@@ -2304,7 +2550,7 @@ type MultiOperation struct {
 
 func (x *MultiOperation) Reset() {
 	*x = MultiOperation{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[28]
+	mi := &file_quorate_v1_znode_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2316,7 +2562,7 @@ func (x *MultiOperation) String() string {
 func (*MultiOperation) ProtoMessage() {}
 
 func (x *MultiOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[28]
+	mi := &file_quorate_v1_znode_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2329,7 +2575,7 @@ func (x *MultiOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MultiOperation.ProtoReflect.Descriptor instead.
 func (*MultiOperation) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{28}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *MultiOperation) GetOperation() isMultiOperation_Operation {
@@ -2438,7 +2684,7 @@ type MultiResponse struct {
 
 func (x *MultiResponse) Reset() {
 	*x = MultiResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[29]
+	mi := &file_quorate_v1_znode_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2450,7 +2696,7 @@ func (x *MultiResponse) String() string {
 func (*MultiResponse) ProtoMessage() {}
 
 func (x *MultiResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[29]
+	mi := &file_quorate_v1_znode_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2463,7 +2709,7 @@ func (x *MultiResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MultiResponse.ProtoReflect.Descriptor instead.
 func (*MultiResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{29}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *MultiResponse) GetHeader() *ReplyHeader {
@@ -2511,7 +2757,7 @@ type MultiResult struct {
 
 func (x *MultiResult) Reset() {
 	*x = MultiResult{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[30]
+	mi := &file_quorate_v1_znode_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2523,7 +2769,7 @@ func (x *MultiResult) String() string {
 func (*MultiResult) ProtoMessage() {}
 
 func (x *MultiResult) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[30]
+	mi := &file_quorate_v1_znode_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2536,7 +2782,7 @@ func (x *MultiResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MultiResult.ProtoReflect.Descriptor instead.
 func (*MultiResult) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{30}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *MultiResult) GetResult() isMultiResult_Result {
@@ -2723,7 +2969,7 @@ type MultiReadRequest struct {
 
 func (x *MultiReadRequest) Reset() {
 	*x = MultiReadRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[31]
+	mi := &file_quorate_v1_znode_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2735,7 +2981,7 @@ func (x *MultiReadRequest) String() string {
 func (*MultiReadRequest) ProtoMessage() {}
 
 func (x *MultiReadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[31]
+	mi := &file_quorate_v1_znode_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2748,7 +2994,7 @@ func (x *MultiReadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MultiReadRequest.ProtoReflect.Descriptor instead.
 func (*MultiReadRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{31}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *MultiReadRequest) GetOperations() []*ReadOperation {
@@ -2783,7 +3029,7 @@ type ReadOperation struct {
 
 func (x *ReadOperation) Reset() {
 	*x = ReadOperation{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[32]
+	mi := &file_quorate_v1_znode_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2795,7 +3041,7 @@ func (x *ReadOperation) String() string {
 func (*ReadOperation) ProtoMessage() {}
 
 func (x *ReadOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[32]
+	mi := &file_quorate_v1_znode_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2808,7 +3054,7 @@ func (x *ReadOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadOperation.ProtoReflect.Descriptor instead.
 func (*ReadOperation) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{32}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ReadOperation) GetOperation() isReadOperation_Operation {
@@ -2899,7 +3145,7 @@ type MultiReadResponse struct {
 
 func (x *MultiReadResponse) Reset() {
 	*x = MultiReadResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[33]
+	mi := &file_quorate_v1_znode_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2911,7 +3157,7 @@ func (x *MultiReadResponse) String() string {
 func (*MultiReadResponse) ProtoMessage() {}
 
 func (x *MultiReadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[33]
+	mi := &file_quorate_v1_znode_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2924,7 +3170,7 @@ func (x *MultiReadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MultiReadResponse.ProtoReflect.Descriptor instead.
 func (*MultiReadResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{33}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *MultiReadResponse) GetHeader() *ReplyHeader {
@@ -2952,7 +3198,7 @@ type SyncRequest struct {
 
 func (x *SyncRequest) Reset() {
 	*x = SyncRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[34]
+	mi := &file_quorate_v1_znode_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2964,7 +3210,7 @@ func (x *SyncRequest) String() string {
 func (*SyncRequest) ProtoMessage() {}
 
 func (x *SyncRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[34]
+	mi := &file_quorate_v1_znode_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2977,7 +3223,7 @@ func (x *SyncRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncRequest.ProtoReflect.Descriptor instead.
 func (*SyncRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{34}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *SyncRequest) GetOptions() *RequestOptions {
@@ -2998,7 +3244,7 @@ type SyncResponse struct {
 
 func (x *SyncResponse) Reset() {
 	*x = SyncResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[35]
+	mi := &file_quorate_v1_znode_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3010,7 +3256,7 @@ func (x *SyncResponse) String() string {
 func (*SyncResponse) ProtoMessage() {}
 
 func (x *SyncResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[35]
+	mi := &file_quorate_v1_znode_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3023,7 +3269,7 @@ func (x *SyncResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncResponse.ProtoReflect.Descriptor instead.
 func (*SyncResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{35}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *SyncResponse) GetHeader() *ReplyHeader {
@@ -3047,7 +3293,7 @@ type GetEphemeralsRequest struct {
 
 func (x *GetEphemeralsRequest) Reset() {
 	*x = GetEphemeralsRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[36]
+	mi := &file_quorate_v1_znode_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3059,7 +3305,7 @@ func (x *GetEphemeralsRequest) String() string {
 func (*GetEphemeralsRequest) ProtoMessage() {}
 
 func (x *GetEphemeralsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[36]
+	mi := &file_quorate_v1_znode_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3072,7 +3318,7 @@ func (x *GetEphemeralsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetEphemeralsRequest.ProtoReflect.Descriptor instead.
 func (*GetEphemeralsRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{36}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *GetEphemeralsRequest) GetPrefix() string {
@@ -3102,7 +3348,7 @@ type GetEphemeralsResponse struct {
 
 func (x *GetEphemeralsResponse) Reset() {
 	*x = GetEphemeralsResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[37]
+	mi := &file_quorate_v1_znode_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3114,7 +3360,7 @@ func (x *GetEphemeralsResponse) String() string {
 func (*GetEphemeralsResponse) ProtoMessage() {}
 
 func (x *GetEphemeralsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[37]
+	mi := &file_quorate_v1_znode_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3127,7 +3373,7 @@ func (x *GetEphemeralsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetEphemeralsResponse.ProtoReflect.Descriptor instead.
 func (*GetEphemeralsResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{37}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *GetEphemeralsResponse) GetHeader() *ReplyHeader {
@@ -3157,7 +3403,7 @@ type CheckAccessRequest struct {
 
 func (x *CheckAccessRequest) Reset() {
 	*x = CheckAccessRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[38]
+	mi := &file_quorate_v1_znode_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3169,7 +3415,7 @@ func (x *CheckAccessRequest) String() string {
 func (*CheckAccessRequest) ProtoMessage() {}
 
 func (x *CheckAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[38]
+	mi := &file_quorate_v1_znode_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3182,7 +3428,7 @@ func (x *CheckAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAccessRequest.ProtoReflect.Descriptor instead.
 func (*CheckAccessRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{38}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CheckAccessRequest) GetPath() string {
@@ -3215,7 +3461,7 @@ type CheckAccessResponse struct {
 
 func (x *CheckAccessResponse) Reset() {
 	*x = CheckAccessResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[39]
+	mi := &file_quorate_v1_znode_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3227,7 +3473,7 @@ func (x *CheckAccessResponse) String() string {
 func (*CheckAccessResponse) ProtoMessage() {}
 
 func (x *CheckAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[39]
+	mi := &file_quorate_v1_znode_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3240,7 +3486,7 @@ func (x *CheckAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAccessResponse.ProtoReflect.Descriptor instead.
 func (*CheckAccessResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{39}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CheckAccessResponse) GetHeader() *ReplyHeader {
@@ -3281,7 +3527,7 @@ type ExplainAccessRequest struct {
 
 func (x *ExplainAccessRequest) Reset() {
 	*x = ExplainAccessRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[40]
+	mi := &file_quorate_v1_znode_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3293,7 +3539,7 @@ func (x *ExplainAccessRequest) String() string {
 func (*ExplainAccessRequest) ProtoMessage() {}
 
 func (x *ExplainAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[40]
+	mi := &file_quorate_v1_znode_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3306,7 +3552,7 @@ func (x *ExplainAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainAccessRequest.ProtoReflect.Descriptor instead.
 func (*ExplainAccessRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{40}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ExplainAccessRequest) GetPath() string {
@@ -3353,7 +3599,7 @@ type ExplainAccessResponse struct {
 
 func (x *ExplainAccessResponse) Reset() {
 	*x = ExplainAccessResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[41]
+	mi := &file_quorate_v1_znode_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3365,7 +3611,7 @@ func (x *ExplainAccessResponse) String() string {
 func (*ExplainAccessResponse) ProtoMessage() {}
 
 func (x *ExplainAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[41]
+	mi := &file_quorate_v1_znode_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3378,7 +3624,7 @@ func (x *ExplainAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainAccessResponse.ProtoReflect.Descriptor instead.
 func (*ExplainAccessResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{41}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ExplainAccessResponse) GetHeader() *ReplyHeader {
@@ -3447,7 +3693,7 @@ type CallerGrant struct {
 
 func (x *CallerGrant) Reset() {
 	*x = CallerGrant{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[42]
+	mi := &file_quorate_v1_znode_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3459,7 +3705,7 @@ func (x *CallerGrant) String() string {
 func (*CallerGrant) ProtoMessage() {}
 
 func (x *CallerGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[42]
+	mi := &file_quorate_v1_znode_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3472,7 +3718,7 @@ func (x *CallerGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallerGrant.ProtoReflect.Descriptor instead.
 func (*CallerGrant) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{42}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CallerGrant) GetTo() string {
@@ -3519,7 +3765,7 @@ type Verdict struct {
 
 func (x *Verdict) Reset() {
 	*x = Verdict{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[43]
+	mi := &file_quorate_v1_znode_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3531,7 +3777,7 @@ func (x *Verdict) String() string {
 func (*Verdict) ProtoMessage() {}
 
 func (x *Verdict) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[43]
+	mi := &file_quorate_v1_znode_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3544,7 +3790,7 @@ func (x *Verdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verdict.ProtoReflect.Descriptor instead.
 func (*Verdict) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{43}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Verdict) GetAction() string {
@@ -3581,7 +3827,7 @@ type CountDescendantsRequest struct {
 
 func (x *CountDescendantsRequest) Reset() {
 	*x = CountDescendantsRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[44]
+	mi := &file_quorate_v1_znode_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3593,7 +3839,7 @@ func (x *CountDescendantsRequest) String() string {
 func (*CountDescendantsRequest) ProtoMessage() {}
 
 func (x *CountDescendantsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[44]
+	mi := &file_quorate_v1_znode_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3606,7 +3852,7 @@ func (x *CountDescendantsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountDescendantsRequest.ProtoReflect.Descriptor instead.
 func (*CountDescendantsRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{44}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *CountDescendantsRequest) GetPath() string {
@@ -3636,7 +3882,7 @@ type CountDescendantsResponse struct {
 
 func (x *CountDescendantsResponse) Reset() {
 	*x = CountDescendantsResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[45]
+	mi := &file_quorate_v1_znode_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3648,7 +3894,7 @@ func (x *CountDescendantsResponse) String() string {
 func (*CountDescendantsResponse) ProtoMessage() {}
 
 func (x *CountDescendantsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[45]
+	mi := &file_quorate_v1_znode_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3661,7 +3907,7 @@ func (x *CountDescendantsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountDescendantsResponse.ProtoReflect.Descriptor instead.
 func (*CountDescendantsResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{45}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *CountDescendantsResponse) GetHeader() *ReplyHeader {
@@ -3693,7 +3939,7 @@ type GetSizeRequest struct {
 
 func (x *GetSizeRequest) Reset() {
 	*x = GetSizeRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[46]
+	mi := &file_quorate_v1_znode_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3705,7 +3951,7 @@ func (x *GetSizeRequest) String() string {
 func (*GetSizeRequest) ProtoMessage() {}
 
 func (x *GetSizeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[46]
+	mi := &file_quorate_v1_znode_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3718,7 +3964,7 @@ func (x *GetSizeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSizeRequest.ProtoReflect.Descriptor instead.
 func (*GetSizeRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{46}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *GetSizeRequest) GetPath() string {
@@ -3759,7 +4005,7 @@ type GetSizeResponse struct {
 
 func (x *GetSizeResponse) Reset() {
 	*x = GetSizeResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[47]
+	mi := &file_quorate_v1_znode_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3771,7 +4017,7 @@ func (x *GetSizeResponse) String() string {
 func (*GetSizeResponse) ProtoMessage() {}
 
 func (x *GetSizeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[47]
+	mi := &file_quorate_v1_znode_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3784,7 +4030,7 @@ func (x *GetSizeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSizeResponse.ProtoReflect.Descriptor instead.
 func (*GetSizeResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{47}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *GetSizeResponse) GetHeader() *ReplyHeader {
@@ -3830,7 +4076,7 @@ type Size struct {
 
 func (x *Size) Reset() {
 	*x = Size{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[48]
+	mi := &file_quorate_v1_znode_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3842,7 +4088,7 @@ func (x *Size) String() string {
 func (*Size) ProtoMessage() {}
 
 func (x *Size) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[48]
+	mi := &file_quorate_v1_znode_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3855,7 +4101,7 @@ func (x *Size) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Size.ProtoReflect.Descriptor instead.
 func (*Size) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{48}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Size) GetZnodes() uint64 {
@@ -3894,7 +4140,7 @@ type ChildSize struct {
 
 func (x *ChildSize) Reset() {
 	*x = ChildSize{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[49]
+	mi := &file_quorate_v1_znode_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3906,7 +4152,7 @@ func (x *ChildSize) String() string {
 func (*ChildSize) ProtoMessage() {}
 
 func (x *ChildSize) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[49]
+	mi := &file_quorate_v1_znode_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3919,7 +4165,7 @@ func (x *ChildSize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChildSize.ProtoReflect.Descriptor instead.
 func (*ChildSize) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{49}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ChildSize) GetPath() string {
@@ -4037,22 +4283,30 @@ const file_quorate_v1_znode_proto_rawDesc = "" +
 	"\x04stat\x18\x02 \x01(\v2\x10.quorate.v1.StatH\x00R\x04stat\x88\x01\x01\x12\x17\n" +
 	"\x04data\x18\x03 \x01(\fH\x01R\x04data\x88\x01\x01B\a\n" +
 	"\x05_statB\a\n" +
-	"\x05_data\"\xf1\x01\n" +
+	"\x05_data\"\xb2\x02\n" +
 	"\x11StreamTreeRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1b\n" +
 	"\twith_data\x18\x02 \x01(\bR\bwithData\x12\x19\n" +
 	"\bwith_acl\x18\x03 \x01(\bR\awithAcl\x12 \n" +
-	"\tdepth_max\x18\x04 \x01(\rH\x00R\bdepthMax\x88\x01\x01\x12\x19\n" +
-	"\bfor_copy\x18\x05 \x01(\bR\aforCopy\x129\n" +
-	"\aoptions\x18\x0f \x01(\v2\x1a.quorate.v1.RequestOptionsH\x01R\aoptions\x88\x01\x01B\f\n" +
+	"\tdepth_max\x18\x04 \x01(\rH\x01R\bdepthMax\x88\x01\x01\x12\x19\n" +
+	"\bfor_copy\x18\x05 \x01(\bR\aforCopy\x12\x19\n" +
+	"\aat_zxid\x18\x06 \x01(\x04H\x00R\x06atZxid\x12\x1e\n" +
+	"\n" +
+	"at_time_ms\x18\a \x01(\x03H\x00R\batTimeMs\x129\n" +
+	"\aoptions\x18\x0f \x01(\v2\x1a.quorate.v1.RequestOptionsH\x02R\aoptions\x88\x01\x01B\x04\n" +
+	"\x02atB\f\n" +
 	"\n" +
 	"_depth_maxB\n" +
 	"\n" +
-	"\b_options\"\x85\x01\n" +
+	"\b_options\"\xc6\x01\n" +
 	"\x12StreamTreeResponse\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.quorate.v1.ReplyHeaderR\x06header\x12\x12\n" +
 	"\x04zxid\x18\x02 \x01(\x04R\x04zxid\x12*\n" +
-	"\x05nodes\x18\x03 \x03(\v2\x14.quorate.v1.TreeNodeR\x05nodes\"\xd9\x01\n" +
+	"\x05nodes\x18\x03 \x03(\v2\x14.quorate.v1.TreeNodeR\x05nodes\x12\x19\n" +
+	"\aat_zxid\x18\x04 \x01(\x04H\x00R\x06atZxid\x12\x1e\n" +
+	"\n" +
+	"at_time_ms\x18\x05 \x01(\x03H\x00R\batTimeMsB\x04\n" +
+	"\x02at\"\xd9\x01\n" +
 	"\bTreeNode\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12$\n" +
 	"\x04stat\x18\x02 \x01(\v2\x10.quorate.v1.StatR\x04stat\x12\x17\n" +
@@ -4098,7 +4352,7 @@ const file_quorate_v1_znode_proto_rawDesc = "" +
 	"\aoptions\x18\x0f \x01(\v2\x1a.quorate.v1.RequestOptionsH\x01R\aoptions\x88\x01\x01B\x0e\n" +
 	"\f_before_zxidB\n" +
 	"\n" +
-	"\b_options\"\xbb\x02\n" +
+	"\b_options\"\x97\x03\n" +
 	"\x13ListChangesResponse\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.quorate.v1.ReplyHeaderR\x06header\x12+\n" +
 	"\achanges\x18\x02 \x03(\v2\x11.quorate.v1.EventR\achanges\x12\x1d\n" +
@@ -4107,8 +4361,13 @@ const file_quorate_v1_znode_proto_rawDesc = "" +
 	"\x10next_before_zxid\x18\x04 \x01(\x04H\x00R\x0enextBeforeZxid\x88\x01\x01\x12*\n" +
 	"\x11next_before_index\x18\x05 \x01(\rR\x0fnextBeforeIndex\x12\x1c\n" +
 	"\trecursive\x18\x06 \x01(\bR\trecursive\x12\x19\n" +
-	"\btimes_ms\x18\a \x03(\x03R\atimesMsB\x13\n" +
-	"\x11_next_before_zxid\"j\n" +
+	"\btimes_ms\x18\a \x03(\x03R\atimesMs\x12,\n" +
+	"\aauthors\x18\b \x03(\v2\x12.quorate.v1.AuthorR\aauthors\x12,\n" +
+	"\x05modes\x18\t \x03(\x0e2\x16.quorate.v1.CreateModeR\x05modesB\x13\n" +
+	"\x11_next_before_zxid\"P\n" +
+	"\x06Author\x12*\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x16.quorate.v1.AuthorKindR\x04kind\x12\x1a\n" +
+	"\bidentity\x18\x02 \x01(\tR\bidentity\"j\n" +
 	"\rGetAclRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x129\n" +
 	"\aoptions\x18\x0f \x01(\v2\x1a.quorate.v1.RequestOptionsH\x00R\aoptions\x88\x01\x01B\n" +
@@ -4271,7 +4530,15 @@ const file_quorate_v1_znode_proto_rawDesc = "" +
 	"\fSearchTarget\x12\x1d\n" +
 	"\x19SEARCH_TARGET_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13SEARCH_TARGET_NAMES\x10\x01\x12\x16\n" +
-	"\x12SEARCH_TARGET_DATA\x10\x022\xe6\n" +
+	"\x12SEARCH_TARGET_DATA\x10\x02*\xaa\x01\n" +
+	"\n" +
+	"AuthorKind\x12\x1b\n" +
+	"\x17AUTHOR_KIND_UNSPECIFIED\x10\x00\x12\x18\n" +
+	"\x14AUTHOR_KIND_VERIFIED\x10\x01\x12\x1a\n" +
+	"\x16AUTHOR_KIND_UNVERIFIED\x10\x02\x12\x19\n" +
+	"\x15AUTHOR_KIND_ANONYMOUS\x10\x03\x12\x16\n" +
+	"\x12AUTHOR_KIND_EXPIRY\x10\x04\x12\x16\n" +
+	"\x12AUTHOR_KIND_SERVER\x10\x052\xe6\n" +
 	"\n" +
 	"\fZnodeService\x12?\n" +
 	"\x06Create\x12\x19.quorate.v1.CreateRequest\x1a\x1a.quorate.v1.CreateResponse\x126\n" +
@@ -4307,202 +4574,207 @@ func file_quorate_v1_znode_proto_rawDescGZIP() []byte {
 	return file_quorate_v1_znode_proto_rawDescData
 }
 
-var file_quorate_v1_znode_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_quorate_v1_znode_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
+var file_quorate_v1_znode_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_quorate_v1_znode_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
 var file_quorate_v1_znode_proto_goTypes = []any{
 	(SearchTarget)(0),                // 0: quorate.v1.SearchTarget
-	(*CreateRequest)(nil),            // 1: quorate.v1.CreateRequest
-	(*CreateResponse)(nil),           // 2: quorate.v1.CreateResponse
-	(*GetRequest)(nil),               // 3: quorate.v1.GetRequest
-	(*GetResponse)(nil),              // 4: quorate.v1.GetResponse
-	(*ExistsRequest)(nil),            // 5: quorate.v1.ExistsRequest
-	(*ExistsResponse)(nil),           // 6: quorate.v1.ExistsResponse
-	(*SetDataRequest)(nil),           // 7: quorate.v1.SetDataRequest
-	(*SetDataResponse)(nil),          // 8: quorate.v1.SetDataResponse
-	(*DeleteRequest)(nil),            // 9: quorate.v1.DeleteRequest
-	(*DeleteResponse)(nil),           // 10: quorate.v1.DeleteResponse
-	(*ListChildrenRequest)(nil),      // 11: quorate.v1.ListChildrenRequest
-	(*ListChildrenResponse)(nil),     // 12: quorate.v1.ListChildrenResponse
-	(*Child)(nil),                    // 13: quorate.v1.Child
-	(*StreamTreeRequest)(nil),        // 14: quorate.v1.StreamTreeRequest
-	(*StreamTreeResponse)(nil),       // 15: quorate.v1.StreamTreeResponse
-	(*TreeNode)(nil),                 // 16: quorate.v1.TreeNode
-	(*SearchRequest)(nil),            // 17: quorate.v1.SearchRequest
-	(*SearchResponse)(nil),           // 18: quorate.v1.SearchResponse
-	(*SearchMatch)(nil),              // 19: quorate.v1.SearchMatch
-	(*ListChangesRequest)(nil),       // 20: quorate.v1.ListChangesRequest
-	(*ListChangesResponse)(nil),      // 21: quorate.v1.ListChangesResponse
-	(*GetAclRequest)(nil),            // 22: quorate.v1.GetAclRequest
-	(*GetAclResponse)(nil),           // 23: quorate.v1.GetAclResponse
-	(*SetAclRequest)(nil),            // 24: quorate.v1.SetAclRequest
-	(*SetAclResponse)(nil),           // 25: quorate.v1.SetAclResponse
-	(*CheckRequest)(nil),             // 26: quorate.v1.CheckRequest
-	(*CheckResponse)(nil),            // 27: quorate.v1.CheckResponse
-	(*MultiRequest)(nil),             // 28: quorate.v1.MultiRequest
-	(*MultiOperation)(nil),           // 29: quorate.v1.MultiOperation
-	(*MultiResponse)(nil),            // 30: quorate.v1.MultiResponse
-	(*MultiResult)(nil),              // 31: quorate.v1.MultiResult
-	(*MultiReadRequest)(nil),         // 32: quorate.v1.MultiReadRequest
-	(*ReadOperation)(nil),            // 33: quorate.v1.ReadOperation
-	(*MultiReadResponse)(nil),        // 34: quorate.v1.MultiReadResponse
-	(*SyncRequest)(nil),              // 35: quorate.v1.SyncRequest
-	(*SyncResponse)(nil),             // 36: quorate.v1.SyncResponse
-	(*GetEphemeralsRequest)(nil),     // 37: quorate.v1.GetEphemeralsRequest
-	(*GetEphemeralsResponse)(nil),    // 38: quorate.v1.GetEphemeralsResponse
-	(*CheckAccessRequest)(nil),       // 39: quorate.v1.CheckAccessRequest
-	(*CheckAccessResponse)(nil),      // 40: quorate.v1.CheckAccessResponse
-	(*ExplainAccessRequest)(nil),     // 41: quorate.v1.ExplainAccessRequest
-	(*ExplainAccessResponse)(nil),    // 42: quorate.v1.ExplainAccessResponse
-	(*CallerGrant)(nil),              // 43: quorate.v1.CallerGrant
-	(*Verdict)(nil),                  // 44: quorate.v1.Verdict
-	(*CountDescendantsRequest)(nil),  // 45: quorate.v1.CountDescendantsRequest
-	(*CountDescendantsResponse)(nil), // 46: quorate.v1.CountDescendantsResponse
-	(*GetSizeRequest)(nil),           // 47: quorate.v1.GetSizeRequest
-	(*GetSizeResponse)(nil),          // 48: quorate.v1.GetSizeResponse
-	(*Size)(nil),                     // 49: quorate.v1.Size
-	(*ChildSize)(nil),                // 50: quorate.v1.ChildSize
-	(CreateMode)(0),                  // 51: quorate.v1.CreateMode
-	(*Acl)(nil),                      // 52: quorate.v1.Acl
-	(*RequestOptions)(nil),           // 53: quorate.v1.RequestOptions
-	(*ReplyHeader)(nil),              // 54: quorate.v1.ReplyHeader
-	(*Stat)(nil),                     // 55: quorate.v1.Stat
-	(*Event)(nil),                    // 56: quorate.v1.Event
-	(*Error)(nil),                    // 57: quorate.v1.Error
-	(*AclEntry)(nil),                 // 58: quorate.v1.AclEntry
+	(AuthorKind)(0),                  // 1: quorate.v1.AuthorKind
+	(*CreateRequest)(nil),            // 2: quorate.v1.CreateRequest
+	(*CreateResponse)(nil),           // 3: quorate.v1.CreateResponse
+	(*GetRequest)(nil),               // 4: quorate.v1.GetRequest
+	(*GetResponse)(nil),              // 5: quorate.v1.GetResponse
+	(*ExistsRequest)(nil),            // 6: quorate.v1.ExistsRequest
+	(*ExistsResponse)(nil),           // 7: quorate.v1.ExistsResponse
+	(*SetDataRequest)(nil),           // 8: quorate.v1.SetDataRequest
+	(*SetDataResponse)(nil),          // 9: quorate.v1.SetDataResponse
+	(*DeleteRequest)(nil),            // 10: quorate.v1.DeleteRequest
+	(*DeleteResponse)(nil),           // 11: quorate.v1.DeleteResponse
+	(*ListChildrenRequest)(nil),      // 12: quorate.v1.ListChildrenRequest
+	(*ListChildrenResponse)(nil),     // 13: quorate.v1.ListChildrenResponse
+	(*Child)(nil),                    // 14: quorate.v1.Child
+	(*StreamTreeRequest)(nil),        // 15: quorate.v1.StreamTreeRequest
+	(*StreamTreeResponse)(nil),       // 16: quorate.v1.StreamTreeResponse
+	(*TreeNode)(nil),                 // 17: quorate.v1.TreeNode
+	(*SearchRequest)(nil),            // 18: quorate.v1.SearchRequest
+	(*SearchResponse)(nil),           // 19: quorate.v1.SearchResponse
+	(*SearchMatch)(nil),              // 20: quorate.v1.SearchMatch
+	(*ListChangesRequest)(nil),       // 21: quorate.v1.ListChangesRequest
+	(*ListChangesResponse)(nil),      // 22: quorate.v1.ListChangesResponse
+	(*Author)(nil),                   // 23: quorate.v1.Author
+	(*GetAclRequest)(nil),            // 24: quorate.v1.GetAclRequest
+	(*GetAclResponse)(nil),           // 25: quorate.v1.GetAclResponse
+	(*SetAclRequest)(nil),            // 26: quorate.v1.SetAclRequest
+	(*SetAclResponse)(nil),           // 27: quorate.v1.SetAclResponse
+	(*CheckRequest)(nil),             // 28: quorate.v1.CheckRequest
+	(*CheckResponse)(nil),            // 29: quorate.v1.CheckResponse
+	(*MultiRequest)(nil),             // 30: quorate.v1.MultiRequest
+	(*MultiOperation)(nil),           // 31: quorate.v1.MultiOperation
+	(*MultiResponse)(nil),            // 32: quorate.v1.MultiResponse
+	(*MultiResult)(nil),              // 33: quorate.v1.MultiResult
+	(*MultiReadRequest)(nil),         // 34: quorate.v1.MultiReadRequest
+	(*ReadOperation)(nil),            // 35: quorate.v1.ReadOperation
+	(*MultiReadResponse)(nil),        // 36: quorate.v1.MultiReadResponse
+	(*SyncRequest)(nil),              // 37: quorate.v1.SyncRequest
+	(*SyncResponse)(nil),             // 38: quorate.v1.SyncResponse
+	(*GetEphemeralsRequest)(nil),     // 39: quorate.v1.GetEphemeralsRequest
+	(*GetEphemeralsResponse)(nil),    // 40: quorate.v1.GetEphemeralsResponse
+	(*CheckAccessRequest)(nil),       // 41: quorate.v1.CheckAccessRequest
+	(*CheckAccessResponse)(nil),      // 42: quorate.v1.CheckAccessResponse
+	(*ExplainAccessRequest)(nil),     // 43: quorate.v1.ExplainAccessRequest
+	(*ExplainAccessResponse)(nil),    // 44: quorate.v1.ExplainAccessResponse
+	(*CallerGrant)(nil),              // 45: quorate.v1.CallerGrant
+	(*Verdict)(nil),                  // 46: quorate.v1.Verdict
+	(*CountDescendantsRequest)(nil),  // 47: quorate.v1.CountDescendantsRequest
+	(*CountDescendantsResponse)(nil), // 48: quorate.v1.CountDescendantsResponse
+	(*GetSizeRequest)(nil),           // 49: quorate.v1.GetSizeRequest
+	(*GetSizeResponse)(nil),          // 50: quorate.v1.GetSizeResponse
+	(*Size)(nil),                     // 51: quorate.v1.Size
+	(*ChildSize)(nil),                // 52: quorate.v1.ChildSize
+	(CreateMode)(0),                  // 53: quorate.v1.CreateMode
+	(*Acl)(nil),                      // 54: quorate.v1.Acl
+	(*RequestOptions)(nil),           // 55: quorate.v1.RequestOptions
+	(*ReplyHeader)(nil),              // 56: quorate.v1.ReplyHeader
+	(*Stat)(nil),                     // 57: quorate.v1.Stat
+	(*Event)(nil),                    // 58: quorate.v1.Event
+	(*Error)(nil),                    // 59: quorate.v1.Error
+	(*AclEntry)(nil),                 // 60: quorate.v1.AclEntry
 }
 var file_quorate_v1_znode_proto_depIdxs = []int32{
-	51,  // 0: quorate.v1.CreateRequest.mode:type_name -> quorate.v1.CreateMode
-	52,  // 1: quorate.v1.CreateRequest.acl:type_name -> quorate.v1.Acl
-	53,  // 2: quorate.v1.CreateRequest.options:type_name -> quorate.v1.RequestOptions
-	54,  // 3: quorate.v1.CreateResponse.header:type_name -> quorate.v1.ReplyHeader
-	55,  // 4: quorate.v1.CreateResponse.stat:type_name -> quorate.v1.Stat
-	53,  // 5: quorate.v1.GetRequest.options:type_name -> quorate.v1.RequestOptions
-	54,  // 6: quorate.v1.GetResponse.header:type_name -> quorate.v1.ReplyHeader
-	55,  // 7: quorate.v1.GetResponse.stat:type_name -> quorate.v1.Stat
-	53,  // 8: quorate.v1.ExistsRequest.options:type_name -> quorate.v1.RequestOptions
-	54,  // 9: quorate.v1.ExistsResponse.header:type_name -> quorate.v1.ReplyHeader
-	55,  // 10: quorate.v1.ExistsResponse.stat:type_name -> quorate.v1.Stat
-	52,  // 11: quorate.v1.SetDataRequest.acl:type_name -> quorate.v1.Acl
-	53,  // 12: quorate.v1.SetDataRequest.options:type_name -> quorate.v1.RequestOptions
-	54,  // 13: quorate.v1.SetDataResponse.header:type_name -> quorate.v1.ReplyHeader
-	55,  // 14: quorate.v1.SetDataResponse.stat:type_name -> quorate.v1.Stat
-	53,  // 15: quorate.v1.DeleteRequest.options:type_name -> quorate.v1.RequestOptions
-	54,  // 16: quorate.v1.DeleteResponse.header:type_name -> quorate.v1.ReplyHeader
-	53,  // 17: quorate.v1.ListChildrenRequest.options:type_name -> quorate.v1.RequestOptions
-	54,  // 18: quorate.v1.ListChildrenResponse.header:type_name -> quorate.v1.ReplyHeader
-	13,  // 19: quorate.v1.ListChildrenResponse.children:type_name -> quorate.v1.Child
-	55,  // 20: quorate.v1.ListChildrenResponse.stat:type_name -> quorate.v1.Stat
-	55,  // 21: quorate.v1.Child.stat:type_name -> quorate.v1.Stat
-	53,  // 22: quorate.v1.StreamTreeRequest.options:type_name -> quorate.v1.RequestOptions
-	54,  // 23: quorate.v1.StreamTreeResponse.header:type_name -> quorate.v1.ReplyHeader
-	16,  // 24: quorate.v1.StreamTreeResponse.nodes:type_name -> quorate.v1.TreeNode
-	55,  // 25: quorate.v1.TreeNode.stat:type_name -> quorate.v1.Stat
-	52,  // 26: quorate.v1.TreeNode.acl:type_name -> quorate.v1.Acl
-	51,  // 27: quorate.v1.TreeNode.mode:type_name -> quorate.v1.CreateMode
+	53,  // 0: quorate.v1.CreateRequest.mode:type_name -> quorate.v1.CreateMode
+	54,  // 1: quorate.v1.CreateRequest.acl:type_name -> quorate.v1.Acl
+	55,  // 2: quorate.v1.CreateRequest.options:type_name -> quorate.v1.RequestOptions
+	56,  // 3: quorate.v1.CreateResponse.header:type_name -> quorate.v1.ReplyHeader
+	57,  // 4: quorate.v1.CreateResponse.stat:type_name -> quorate.v1.Stat
+	55,  // 5: quorate.v1.GetRequest.options:type_name -> quorate.v1.RequestOptions
+	56,  // 6: quorate.v1.GetResponse.header:type_name -> quorate.v1.ReplyHeader
+	57,  // 7: quorate.v1.GetResponse.stat:type_name -> quorate.v1.Stat
+	55,  // 8: quorate.v1.ExistsRequest.options:type_name -> quorate.v1.RequestOptions
+	56,  // 9: quorate.v1.ExistsResponse.header:type_name -> quorate.v1.ReplyHeader
+	57,  // 10: quorate.v1.ExistsResponse.stat:type_name -> quorate.v1.Stat
+	54,  // 11: quorate.v1.SetDataRequest.acl:type_name -> quorate.v1.Acl
+	55,  // 12: quorate.v1.SetDataRequest.options:type_name -> quorate.v1.RequestOptions
+	56,  // 13: quorate.v1.SetDataResponse.header:type_name -> quorate.v1.ReplyHeader
+	57,  // 14: quorate.v1.SetDataResponse.stat:type_name -> quorate.v1.Stat
+	55,  // 15: quorate.v1.DeleteRequest.options:type_name -> quorate.v1.RequestOptions
+	56,  // 16: quorate.v1.DeleteResponse.header:type_name -> quorate.v1.ReplyHeader
+	55,  // 17: quorate.v1.ListChildrenRequest.options:type_name -> quorate.v1.RequestOptions
+	56,  // 18: quorate.v1.ListChildrenResponse.header:type_name -> quorate.v1.ReplyHeader
+	14,  // 19: quorate.v1.ListChildrenResponse.children:type_name -> quorate.v1.Child
+	57,  // 20: quorate.v1.ListChildrenResponse.stat:type_name -> quorate.v1.Stat
+	57,  // 21: quorate.v1.Child.stat:type_name -> quorate.v1.Stat
+	55,  // 22: quorate.v1.StreamTreeRequest.options:type_name -> quorate.v1.RequestOptions
+	56,  // 23: quorate.v1.StreamTreeResponse.header:type_name -> quorate.v1.ReplyHeader
+	17,  // 24: quorate.v1.StreamTreeResponse.nodes:type_name -> quorate.v1.TreeNode
+	57,  // 25: quorate.v1.TreeNode.stat:type_name -> quorate.v1.Stat
+	54,  // 26: quorate.v1.TreeNode.acl:type_name -> quorate.v1.Acl
+	53,  // 27: quorate.v1.TreeNode.mode:type_name -> quorate.v1.CreateMode
 	0,   // 28: quorate.v1.SearchRequest.target:type_name -> quorate.v1.SearchTarget
-	53,  // 29: quorate.v1.SearchRequest.options:type_name -> quorate.v1.RequestOptions
-	54,  // 30: quorate.v1.SearchResponse.header:type_name -> quorate.v1.ReplyHeader
-	19,  // 31: quorate.v1.SearchResponse.matches:type_name -> quorate.v1.SearchMatch
-	55,  // 32: quorate.v1.SearchMatch.stat:type_name -> quorate.v1.Stat
-	53,  // 33: quorate.v1.ListChangesRequest.options:type_name -> quorate.v1.RequestOptions
-	54,  // 34: quorate.v1.ListChangesResponse.header:type_name -> quorate.v1.ReplyHeader
-	56,  // 35: quorate.v1.ListChangesResponse.changes:type_name -> quorate.v1.Event
-	53,  // 36: quorate.v1.GetAclRequest.options:type_name -> quorate.v1.RequestOptions
-	54,  // 37: quorate.v1.GetAclResponse.header:type_name -> quorate.v1.ReplyHeader
-	52,  // 38: quorate.v1.GetAclResponse.acl:type_name -> quorate.v1.Acl
-	55,  // 39: quorate.v1.GetAclResponse.stat:type_name -> quorate.v1.Stat
-	52,  // 40: quorate.v1.SetAclRequest.acl:type_name -> quorate.v1.Acl
-	53,  // 41: quorate.v1.SetAclRequest.options:type_name -> quorate.v1.RequestOptions
-	54,  // 42: quorate.v1.SetAclResponse.header:type_name -> quorate.v1.ReplyHeader
-	55,  // 43: quorate.v1.SetAclResponse.stat:type_name -> quorate.v1.Stat
-	29,  // 44: quorate.v1.MultiRequest.operations:type_name -> quorate.v1.MultiOperation
-	53,  // 45: quorate.v1.MultiRequest.options:type_name -> quorate.v1.RequestOptions
-	1,   // 46: quorate.v1.MultiOperation.create:type_name -> quorate.v1.CreateRequest
-	9,   // 47: quorate.v1.MultiOperation.delete:type_name -> quorate.v1.DeleteRequest
-	7,   // 48: quorate.v1.MultiOperation.set_data:type_name -> quorate.v1.SetDataRequest
-	24,  // 49: quorate.v1.MultiOperation.set_acl:type_name -> quorate.v1.SetAclRequest
-	26,  // 50: quorate.v1.MultiOperation.check:type_name -> quorate.v1.CheckRequest
-	54,  // 51: quorate.v1.MultiResponse.header:type_name -> quorate.v1.ReplyHeader
-	31,  // 52: quorate.v1.MultiResponse.results:type_name -> quorate.v1.MultiResult
-	2,   // 53: quorate.v1.MultiResult.create:type_name -> quorate.v1.CreateResponse
-	10,  // 54: quorate.v1.MultiResult.delete:type_name -> quorate.v1.DeleteResponse
-	8,   // 55: quorate.v1.MultiResult.set_data:type_name -> quorate.v1.SetDataResponse
-	25,  // 56: quorate.v1.MultiResult.set_acl:type_name -> quorate.v1.SetAclResponse
-	27,  // 57: quorate.v1.MultiResult.check:type_name -> quorate.v1.CheckResponse
-	4,   // 58: quorate.v1.MultiResult.get:type_name -> quorate.v1.GetResponse
-	6,   // 59: quorate.v1.MultiResult.exists:type_name -> quorate.v1.ExistsResponse
-	12,  // 60: quorate.v1.MultiResult.list_children:type_name -> quorate.v1.ListChildrenResponse
-	23,  // 61: quorate.v1.MultiResult.get_acl:type_name -> quorate.v1.GetAclResponse
-	57,  // 62: quorate.v1.MultiResult.error:type_name -> quorate.v1.Error
-	33,  // 63: quorate.v1.MultiReadRequest.operations:type_name -> quorate.v1.ReadOperation
-	53,  // 64: quorate.v1.MultiReadRequest.options:type_name -> quorate.v1.RequestOptions
-	3,   // 65: quorate.v1.ReadOperation.get:type_name -> quorate.v1.GetRequest
-	5,   // 66: quorate.v1.ReadOperation.exists:type_name -> quorate.v1.ExistsRequest
-	11,  // 67: quorate.v1.ReadOperation.list_children:type_name -> quorate.v1.ListChildrenRequest
-	22,  // 68: quorate.v1.ReadOperation.get_acl:type_name -> quorate.v1.GetAclRequest
-	54,  // 69: quorate.v1.MultiReadResponse.header:type_name -> quorate.v1.ReplyHeader
-	31,  // 70: quorate.v1.MultiReadResponse.results:type_name -> quorate.v1.MultiResult
-	53,  // 71: quorate.v1.SyncRequest.options:type_name -> quorate.v1.RequestOptions
-	54,  // 72: quorate.v1.SyncResponse.header:type_name -> quorate.v1.ReplyHeader
-	53,  // 73: quorate.v1.GetEphemeralsRequest.options:type_name -> quorate.v1.RequestOptions
-	54,  // 74: quorate.v1.GetEphemeralsResponse.header:type_name -> quorate.v1.ReplyHeader
-	53,  // 75: quorate.v1.CheckAccessRequest.options:type_name -> quorate.v1.RequestOptions
-	54,  // 76: quorate.v1.CheckAccessResponse.header:type_name -> quorate.v1.ReplyHeader
-	58,  // 77: quorate.v1.CheckAccessResponse.entries:type_name -> quorate.v1.AclEntry
-	53,  // 78: quorate.v1.ExplainAccessRequest.options:type_name -> quorate.v1.RequestOptions
-	54,  // 79: quorate.v1.ExplainAccessResponse.header:type_name -> quorate.v1.ReplyHeader
-	43,  // 80: quorate.v1.ExplainAccessResponse.grants:type_name -> quorate.v1.CallerGrant
-	44,  // 81: quorate.v1.ExplainAccessResponse.verdicts:type_name -> quorate.v1.Verdict
-	53,  // 82: quorate.v1.CountDescendantsRequest.options:type_name -> quorate.v1.RequestOptions
-	54,  // 83: quorate.v1.CountDescendantsResponse.header:type_name -> quorate.v1.ReplyHeader
-	53,  // 84: quorate.v1.GetSizeRequest.options:type_name -> quorate.v1.RequestOptions
-	54,  // 85: quorate.v1.GetSizeResponse.header:type_name -> quorate.v1.ReplyHeader
-	49,  // 86: quorate.v1.GetSizeResponse.total:type_name -> quorate.v1.Size
-	50,  // 87: quorate.v1.GetSizeResponse.biggest:type_name -> quorate.v1.ChildSize
-	49,  // 88: quorate.v1.ChildSize.size:type_name -> quorate.v1.Size
-	1,   // 89: quorate.v1.ZnodeService.Create:input_type -> quorate.v1.CreateRequest
-	3,   // 90: quorate.v1.ZnodeService.Get:input_type -> quorate.v1.GetRequest
-	5,   // 91: quorate.v1.ZnodeService.Exists:input_type -> quorate.v1.ExistsRequest
-	7,   // 92: quorate.v1.ZnodeService.SetData:input_type -> quorate.v1.SetDataRequest
-	9,   // 93: quorate.v1.ZnodeService.Delete:input_type -> quorate.v1.DeleteRequest
-	11,  // 94: quorate.v1.ZnodeService.ListChildren:input_type -> quorate.v1.ListChildrenRequest
-	14,  // 95: quorate.v1.ZnodeService.StreamTree:input_type -> quorate.v1.StreamTreeRequest
-	17,  // 96: quorate.v1.ZnodeService.Search:input_type -> quorate.v1.SearchRequest
-	20,  // 97: quorate.v1.ZnodeService.ListChanges:input_type -> quorate.v1.ListChangesRequest
-	22,  // 98: quorate.v1.ZnodeService.GetAcl:input_type -> quorate.v1.GetAclRequest
-	24,  // 99: quorate.v1.ZnodeService.SetAcl:input_type -> quorate.v1.SetAclRequest
-	28,  // 100: quorate.v1.ZnodeService.Multi:input_type -> quorate.v1.MultiRequest
-	32,  // 101: quorate.v1.ZnodeService.MultiRead:input_type -> quorate.v1.MultiReadRequest
-	35,  // 102: quorate.v1.ZnodeService.Sync:input_type -> quorate.v1.SyncRequest
-	37,  // 103: quorate.v1.ZnodeService.GetEphemerals:input_type -> quorate.v1.GetEphemeralsRequest
-	39,  // 104: quorate.v1.ZnodeService.CheckAccess:input_type -> quorate.v1.CheckAccessRequest
-	41,  // 105: quorate.v1.ZnodeService.ExplainAccess:input_type -> quorate.v1.ExplainAccessRequest
-	45,  // 106: quorate.v1.ZnodeService.CountDescendants:input_type -> quorate.v1.CountDescendantsRequest
-	47,  // 107: quorate.v1.ZnodeService.GetSize:input_type -> quorate.v1.GetSizeRequest
-	2,   // 108: quorate.v1.ZnodeService.Create:output_type -> quorate.v1.CreateResponse
-	4,   // 109: quorate.v1.ZnodeService.Get:output_type -> quorate.v1.GetResponse
-	6,   // 110: quorate.v1.ZnodeService.Exists:output_type -> quorate.v1.ExistsResponse
-	8,   // 111: quorate.v1.ZnodeService.SetData:output_type -> quorate.v1.SetDataResponse
-	10,  // 112: quorate.v1.ZnodeService.Delete:output_type -> quorate.v1.DeleteResponse
-	12,  // 113: quorate.v1.ZnodeService.ListChildren:output_type -> quorate.v1.ListChildrenResponse
-	15,  // 114: quorate.v1.ZnodeService.StreamTree:output_type -> quorate.v1.StreamTreeResponse
-	18,  // 115: quorate.v1.ZnodeService.Search:output_type -> quorate.v1.SearchResponse
-	21,  // 116: quorate.v1.ZnodeService.ListChanges:output_type -> quorate.v1.ListChangesResponse
-	23,  // 117: quorate.v1.ZnodeService.GetAcl:output_type -> quorate.v1.GetAclResponse
-	25,  // 118: quorate.v1.ZnodeService.SetAcl:output_type -> quorate.v1.SetAclResponse
-	30,  // 119: quorate.v1.ZnodeService.Multi:output_type -> quorate.v1.MultiResponse
-	34,  // 120: quorate.v1.ZnodeService.MultiRead:output_type -> quorate.v1.MultiReadResponse
-	36,  // 121: quorate.v1.ZnodeService.Sync:output_type -> quorate.v1.SyncResponse
-	38,  // 122: quorate.v1.ZnodeService.GetEphemerals:output_type -> quorate.v1.GetEphemeralsResponse
-	40,  // 123: quorate.v1.ZnodeService.CheckAccess:output_type -> quorate.v1.CheckAccessResponse
-	42,  // 124: quorate.v1.ZnodeService.ExplainAccess:output_type -> quorate.v1.ExplainAccessResponse
-	46,  // 125: quorate.v1.ZnodeService.CountDescendants:output_type -> quorate.v1.CountDescendantsResponse
-	48,  // 126: quorate.v1.ZnodeService.GetSize:output_type -> quorate.v1.GetSizeResponse
-	108, // [108:127] is the sub-list for method output_type
-	89,  // [89:108] is the sub-list for method input_type
-	89,  // [89:89] is the sub-list for extension type_name
-	89,  // [89:89] is the sub-list for extension extendee
-	0,   // [0:89] is the sub-list for field type_name
+	55,  // 29: quorate.v1.SearchRequest.options:type_name -> quorate.v1.RequestOptions
+	56,  // 30: quorate.v1.SearchResponse.header:type_name -> quorate.v1.ReplyHeader
+	20,  // 31: quorate.v1.SearchResponse.matches:type_name -> quorate.v1.SearchMatch
+	57,  // 32: quorate.v1.SearchMatch.stat:type_name -> quorate.v1.Stat
+	55,  // 33: quorate.v1.ListChangesRequest.options:type_name -> quorate.v1.RequestOptions
+	56,  // 34: quorate.v1.ListChangesResponse.header:type_name -> quorate.v1.ReplyHeader
+	58,  // 35: quorate.v1.ListChangesResponse.changes:type_name -> quorate.v1.Event
+	23,  // 36: quorate.v1.ListChangesResponse.authors:type_name -> quorate.v1.Author
+	53,  // 37: quorate.v1.ListChangesResponse.modes:type_name -> quorate.v1.CreateMode
+	1,   // 38: quorate.v1.Author.kind:type_name -> quorate.v1.AuthorKind
+	55,  // 39: quorate.v1.GetAclRequest.options:type_name -> quorate.v1.RequestOptions
+	56,  // 40: quorate.v1.GetAclResponse.header:type_name -> quorate.v1.ReplyHeader
+	54,  // 41: quorate.v1.GetAclResponse.acl:type_name -> quorate.v1.Acl
+	57,  // 42: quorate.v1.GetAclResponse.stat:type_name -> quorate.v1.Stat
+	54,  // 43: quorate.v1.SetAclRequest.acl:type_name -> quorate.v1.Acl
+	55,  // 44: quorate.v1.SetAclRequest.options:type_name -> quorate.v1.RequestOptions
+	56,  // 45: quorate.v1.SetAclResponse.header:type_name -> quorate.v1.ReplyHeader
+	57,  // 46: quorate.v1.SetAclResponse.stat:type_name -> quorate.v1.Stat
+	31,  // 47: quorate.v1.MultiRequest.operations:type_name -> quorate.v1.MultiOperation
+	55,  // 48: quorate.v1.MultiRequest.options:type_name -> quorate.v1.RequestOptions
+	2,   // 49: quorate.v1.MultiOperation.create:type_name -> quorate.v1.CreateRequest
+	10,  // 50: quorate.v1.MultiOperation.delete:type_name -> quorate.v1.DeleteRequest
+	8,   // 51: quorate.v1.MultiOperation.set_data:type_name -> quorate.v1.SetDataRequest
+	26,  // 52: quorate.v1.MultiOperation.set_acl:type_name -> quorate.v1.SetAclRequest
+	28,  // 53: quorate.v1.MultiOperation.check:type_name -> quorate.v1.CheckRequest
+	56,  // 54: quorate.v1.MultiResponse.header:type_name -> quorate.v1.ReplyHeader
+	33,  // 55: quorate.v1.MultiResponse.results:type_name -> quorate.v1.MultiResult
+	3,   // 56: quorate.v1.MultiResult.create:type_name -> quorate.v1.CreateResponse
+	11,  // 57: quorate.v1.MultiResult.delete:type_name -> quorate.v1.DeleteResponse
+	9,   // 58: quorate.v1.MultiResult.set_data:type_name -> quorate.v1.SetDataResponse
+	27,  // 59: quorate.v1.MultiResult.set_acl:type_name -> quorate.v1.SetAclResponse
+	29,  // 60: quorate.v1.MultiResult.check:type_name -> quorate.v1.CheckResponse
+	5,   // 61: quorate.v1.MultiResult.get:type_name -> quorate.v1.GetResponse
+	7,   // 62: quorate.v1.MultiResult.exists:type_name -> quorate.v1.ExistsResponse
+	13,  // 63: quorate.v1.MultiResult.list_children:type_name -> quorate.v1.ListChildrenResponse
+	25,  // 64: quorate.v1.MultiResult.get_acl:type_name -> quorate.v1.GetAclResponse
+	59,  // 65: quorate.v1.MultiResult.error:type_name -> quorate.v1.Error
+	35,  // 66: quorate.v1.MultiReadRequest.operations:type_name -> quorate.v1.ReadOperation
+	55,  // 67: quorate.v1.MultiReadRequest.options:type_name -> quorate.v1.RequestOptions
+	4,   // 68: quorate.v1.ReadOperation.get:type_name -> quorate.v1.GetRequest
+	6,   // 69: quorate.v1.ReadOperation.exists:type_name -> quorate.v1.ExistsRequest
+	12,  // 70: quorate.v1.ReadOperation.list_children:type_name -> quorate.v1.ListChildrenRequest
+	24,  // 71: quorate.v1.ReadOperation.get_acl:type_name -> quorate.v1.GetAclRequest
+	56,  // 72: quorate.v1.MultiReadResponse.header:type_name -> quorate.v1.ReplyHeader
+	33,  // 73: quorate.v1.MultiReadResponse.results:type_name -> quorate.v1.MultiResult
+	55,  // 74: quorate.v1.SyncRequest.options:type_name -> quorate.v1.RequestOptions
+	56,  // 75: quorate.v1.SyncResponse.header:type_name -> quorate.v1.ReplyHeader
+	55,  // 76: quorate.v1.GetEphemeralsRequest.options:type_name -> quorate.v1.RequestOptions
+	56,  // 77: quorate.v1.GetEphemeralsResponse.header:type_name -> quorate.v1.ReplyHeader
+	55,  // 78: quorate.v1.CheckAccessRequest.options:type_name -> quorate.v1.RequestOptions
+	56,  // 79: quorate.v1.CheckAccessResponse.header:type_name -> quorate.v1.ReplyHeader
+	60,  // 80: quorate.v1.CheckAccessResponse.entries:type_name -> quorate.v1.AclEntry
+	55,  // 81: quorate.v1.ExplainAccessRequest.options:type_name -> quorate.v1.RequestOptions
+	56,  // 82: quorate.v1.ExplainAccessResponse.header:type_name -> quorate.v1.ReplyHeader
+	45,  // 83: quorate.v1.ExplainAccessResponse.grants:type_name -> quorate.v1.CallerGrant
+	46,  // 84: quorate.v1.ExplainAccessResponse.verdicts:type_name -> quorate.v1.Verdict
+	55,  // 85: quorate.v1.CountDescendantsRequest.options:type_name -> quorate.v1.RequestOptions
+	56,  // 86: quorate.v1.CountDescendantsResponse.header:type_name -> quorate.v1.ReplyHeader
+	55,  // 87: quorate.v1.GetSizeRequest.options:type_name -> quorate.v1.RequestOptions
+	56,  // 88: quorate.v1.GetSizeResponse.header:type_name -> quorate.v1.ReplyHeader
+	51,  // 89: quorate.v1.GetSizeResponse.total:type_name -> quorate.v1.Size
+	52,  // 90: quorate.v1.GetSizeResponse.biggest:type_name -> quorate.v1.ChildSize
+	51,  // 91: quorate.v1.ChildSize.size:type_name -> quorate.v1.Size
+	2,   // 92: quorate.v1.ZnodeService.Create:input_type -> quorate.v1.CreateRequest
+	4,   // 93: quorate.v1.ZnodeService.Get:input_type -> quorate.v1.GetRequest
+	6,   // 94: quorate.v1.ZnodeService.Exists:input_type -> quorate.v1.ExistsRequest
+	8,   // 95: quorate.v1.ZnodeService.SetData:input_type -> quorate.v1.SetDataRequest
+	10,  // 96: quorate.v1.ZnodeService.Delete:input_type -> quorate.v1.DeleteRequest
+	12,  // 97: quorate.v1.ZnodeService.ListChildren:input_type -> quorate.v1.ListChildrenRequest
+	15,  // 98: quorate.v1.ZnodeService.StreamTree:input_type -> quorate.v1.StreamTreeRequest
+	18,  // 99: quorate.v1.ZnodeService.Search:input_type -> quorate.v1.SearchRequest
+	21,  // 100: quorate.v1.ZnodeService.ListChanges:input_type -> quorate.v1.ListChangesRequest
+	24,  // 101: quorate.v1.ZnodeService.GetAcl:input_type -> quorate.v1.GetAclRequest
+	26,  // 102: quorate.v1.ZnodeService.SetAcl:input_type -> quorate.v1.SetAclRequest
+	30,  // 103: quorate.v1.ZnodeService.Multi:input_type -> quorate.v1.MultiRequest
+	34,  // 104: quorate.v1.ZnodeService.MultiRead:input_type -> quorate.v1.MultiReadRequest
+	37,  // 105: quorate.v1.ZnodeService.Sync:input_type -> quorate.v1.SyncRequest
+	39,  // 106: quorate.v1.ZnodeService.GetEphemerals:input_type -> quorate.v1.GetEphemeralsRequest
+	41,  // 107: quorate.v1.ZnodeService.CheckAccess:input_type -> quorate.v1.CheckAccessRequest
+	43,  // 108: quorate.v1.ZnodeService.ExplainAccess:input_type -> quorate.v1.ExplainAccessRequest
+	47,  // 109: quorate.v1.ZnodeService.CountDescendants:input_type -> quorate.v1.CountDescendantsRequest
+	49,  // 110: quorate.v1.ZnodeService.GetSize:input_type -> quorate.v1.GetSizeRequest
+	3,   // 111: quorate.v1.ZnodeService.Create:output_type -> quorate.v1.CreateResponse
+	5,   // 112: quorate.v1.ZnodeService.Get:output_type -> quorate.v1.GetResponse
+	7,   // 113: quorate.v1.ZnodeService.Exists:output_type -> quorate.v1.ExistsResponse
+	9,   // 114: quorate.v1.ZnodeService.SetData:output_type -> quorate.v1.SetDataResponse
+	11,  // 115: quorate.v1.ZnodeService.Delete:output_type -> quorate.v1.DeleteResponse
+	13,  // 116: quorate.v1.ZnodeService.ListChildren:output_type -> quorate.v1.ListChildrenResponse
+	16,  // 117: quorate.v1.ZnodeService.StreamTree:output_type -> quorate.v1.StreamTreeResponse
+	19,  // 118: quorate.v1.ZnodeService.Search:output_type -> quorate.v1.SearchResponse
+	22,  // 119: quorate.v1.ZnodeService.ListChanges:output_type -> quorate.v1.ListChangesResponse
+	25,  // 120: quorate.v1.ZnodeService.GetAcl:output_type -> quorate.v1.GetAclResponse
+	27,  // 121: quorate.v1.ZnodeService.SetAcl:output_type -> quorate.v1.SetAclResponse
+	32,  // 122: quorate.v1.ZnodeService.Multi:output_type -> quorate.v1.MultiResponse
+	36,  // 123: quorate.v1.ZnodeService.MultiRead:output_type -> quorate.v1.MultiReadResponse
+	38,  // 124: quorate.v1.ZnodeService.Sync:output_type -> quorate.v1.SyncResponse
+	40,  // 125: quorate.v1.ZnodeService.GetEphemerals:output_type -> quorate.v1.GetEphemeralsResponse
+	42,  // 126: quorate.v1.ZnodeService.CheckAccess:output_type -> quorate.v1.CheckAccessResponse
+	44,  // 127: quorate.v1.ZnodeService.ExplainAccess:output_type -> quorate.v1.ExplainAccessResponse
+	48,  // 128: quorate.v1.ZnodeService.CountDescendants:output_type -> quorate.v1.CountDescendantsResponse
+	50,  // 129: quorate.v1.ZnodeService.GetSize:output_type -> quorate.v1.GetSizeResponse
+	111, // [111:130] is the sub-list for method output_type
+	92,  // [92:111] is the sub-list for method input_type
+	92,  // [92:92] is the sub-list for extension type_name
+	92,  // [92:92] is the sub-list for extension extendee
+	0,   // [0:92] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_znode_proto_init() }
@@ -4527,31 +4799,38 @@ func file_quorate_v1_znode_proto_init() {
 	}
 	file_quorate_v1_znode_proto_msgTypes[10].OneofWrappers = []any{}
 	file_quorate_v1_znode_proto_msgTypes[12].OneofWrappers = []any{}
-	file_quorate_v1_znode_proto_msgTypes[13].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[13].OneofWrappers = []any{
+		(*StreamTreeRequest_AtZxid)(nil),
+		(*StreamTreeRequest_AtTimeMs)(nil),
+	}
+	file_quorate_v1_znode_proto_msgTypes[14].OneofWrappers = []any{
+		(*StreamTreeResponse_AtZxid)(nil),
+		(*StreamTreeResponse_AtTimeMs)(nil),
+	}
 	file_quorate_v1_znode_proto_msgTypes[15].OneofWrappers = []any{}
 	file_quorate_v1_znode_proto_msgTypes[16].OneofWrappers = []any{}
 	file_quorate_v1_znode_proto_msgTypes[18].OneofWrappers = []any{}
 	file_quorate_v1_znode_proto_msgTypes[19].OneofWrappers = []any{}
 	file_quorate_v1_znode_proto_msgTypes[20].OneofWrappers = []any{}
-	file_quorate_v1_znode_proto_msgTypes[21].OneofWrappers = []any{}
-	file_quorate_v1_znode_proto_msgTypes[23].OneofWrappers = []any{
+	file_quorate_v1_znode_proto_msgTypes[22].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[24].OneofWrappers = []any{
 		(*SetAclRequest_Aversion)(nil),
 		(*SetAclRequest_Mzxid)(nil),
 	}
-	file_quorate_v1_znode_proto_msgTypes[25].OneofWrappers = []any{
+	file_quorate_v1_znode_proto_msgTypes[26].OneofWrappers = []any{
 		(*CheckRequest_Version)(nil),
 		(*CheckRequest_Mzxid)(nil),
 		(*CheckRequest_NotExists)(nil),
 	}
-	file_quorate_v1_znode_proto_msgTypes[27].OneofWrappers = []any{}
-	file_quorate_v1_znode_proto_msgTypes[28].OneofWrappers = []any{
+	file_quorate_v1_znode_proto_msgTypes[28].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[29].OneofWrappers = []any{
 		(*MultiOperation_Create)(nil),
 		(*MultiOperation_Delete)(nil),
 		(*MultiOperation_SetData)(nil),
 		(*MultiOperation_SetAcl)(nil),
 		(*MultiOperation_Check)(nil),
 	}
-	file_quorate_v1_znode_proto_msgTypes[30].OneofWrappers = []any{
+	file_quorate_v1_znode_proto_msgTypes[31].OneofWrappers = []any{
 		(*MultiResult_Create)(nil),
 		(*MultiResult_Delete)(nil),
 		(*MultiResult_SetData)(nil),
@@ -4563,28 +4842,28 @@ func file_quorate_v1_znode_proto_init() {
 		(*MultiResult_GetAcl)(nil),
 		(*MultiResult_Error)(nil),
 	}
-	file_quorate_v1_znode_proto_msgTypes[31].OneofWrappers = []any{}
-	file_quorate_v1_znode_proto_msgTypes[32].OneofWrappers = []any{
+	file_quorate_v1_znode_proto_msgTypes[32].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[33].OneofWrappers = []any{
 		(*ReadOperation_Get)(nil),
 		(*ReadOperation_Exists)(nil),
 		(*ReadOperation_ListChildren)(nil),
 		(*ReadOperation_GetAcl)(nil),
 	}
-	file_quorate_v1_znode_proto_msgTypes[34].OneofWrappers = []any{}
-	file_quorate_v1_znode_proto_msgTypes[36].OneofWrappers = []any{}
-	file_quorate_v1_znode_proto_msgTypes[38].OneofWrappers = []any{}
-	file_quorate_v1_znode_proto_msgTypes[40].OneofWrappers = []any{}
-	file_quorate_v1_znode_proto_msgTypes[42].OneofWrappers = []any{}
-	file_quorate_v1_znode_proto_msgTypes[44].OneofWrappers = []any{}
-	file_quorate_v1_znode_proto_msgTypes[46].OneofWrappers = []any{}
-	file_quorate_v1_znode_proto_msgTypes[49].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[35].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[37].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[39].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[41].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[43].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[45].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[47].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[50].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_znode_proto_rawDesc), len(file_quorate_v1_znode_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   50,
+			NumEnums:      2,
+			NumMessages:   51,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -61,8 +61,8 @@ type ZnodeServiceClient interface {
 	Delete(ctx context.Context, in *DeleteRequest, opts ...grpc.CallOption) (*DeleteResponse, error)
 	// Lists a page of children, ordered by the bytes of their names.
 	ListChildren(ctx context.Context, in *ListChildrenRequest, opts ...grpc.CallOption) (*ListChildrenResponse, error)
-	// Streams a znode and its descendants, parents first, as of one zxid, while writes continue. A server streams at most
-	// 64 large trees at a time; further calls wait.
+	// Streams a znode and its descendants, parents first, as of one zxid, while writes continue: the present ones, or
+	// those of the recent past. A server streams at most 64 large trees at a time; further calls wait.
 	StreamTree(ctx context.Context, in *StreamTreeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[StreamTreeResponse], error)
 	// Streams the znodes at and below a path whose name or data contains a text, as of one zxid, in the order and with
 	// the limits of StreamTree.
@@ -330,8 +330,8 @@ type ZnodeServiceServer interface {
 	Delete(context.Context, *DeleteRequest) (*DeleteResponse, error)
 	// Lists a page of children, ordered by the bytes of their names.
 	ListChildren(context.Context, *ListChildrenRequest) (*ListChildrenResponse, error)
-	// Streams a znode and its descendants, parents first, as of one zxid, while writes continue. A server streams at most
-	// 64 large trees at a time; further calls wait.
+	// Streams a znode and its descendants, parents first, as of one zxid, while writes continue: the present ones, or
+	// those of the recent past. A server streams at most 64 large trees at a time; further calls wait.
 	StreamTree(*StreamTreeRequest, grpc.ServerStreamingServer[StreamTreeResponse]) error
 	// Streams the znodes at and below a path whose name or data contains a text, as of one zxid, in the order and with
 	// the limits of StreamTree.

@@ -99,8 +99,8 @@ impl Error {
         self.0.retry_after
     }
 
-    /// Zxid of the state in which the server found the failure, if it sent one. For [`Reason::Compacted`]: the oldest
-    /// zxid from which a watch can start.
+    /// Zxid of the state in which the server found the failure, if it sent one. If a watch ends with
+    /// [`Reason::Compacted`]: the oldest zxid from which one can start.
     #[must_use]
     pub fn zxid(&self) -> Option<u64> {
         self.0.zxid

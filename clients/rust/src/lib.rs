@@ -81,7 +81,7 @@ pub use self::error::{Error, Reason};
 pub use self::health::{Health, Stale};
 pub use self::ops::{
     AcquireLock, Acquired, Call, Check, ClusterCall, History, Hold, Holder, Holders, ListedSession, LockMode, Match,
-    Matches, Released, Renewed, Restored, SessionClient, SessionPage, Snapshot, Status, TenantCall, Tree,
+    Matches, PointInTime, Released, Renewed, Restored, SessionClient, SessionPage, Snapshot, Status, TenantCall, Tree,
 };
 pub use self::options::trace::{Span, TraceContext};
 pub use self::options::{CallOptions, Consistency, RequestId, SessionCredential, ZxidBound};
@@ -94,6 +94,7 @@ pub use self::session::session_state::SessionState;
 pub use self::session::{ConnectionState, ConnectionStates, KeptAlive, RawSession, Session};
 pub use self::watch::{Event, EventKind, Watch, WatchBuilder, WatchEvent, WatchKind, Watches};
 pub use self::znode::acl::{Acl, AclEntry, Perms};
+pub use self::znode::author::Author;
 pub use self::znode::data::Data;
-pub use self::znode::mode::CreateMode;
+pub use self::znode::mode::{CreateMode, ZnodeKind};
 pub use self::znode::stat::Stat;

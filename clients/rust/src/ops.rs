@@ -44,5 +44,5 @@ pub use self::size::{ChildSize, GetSize, Size, SubtreeSize};
 pub use self::snapshot::{Snapshot, TakeSnapshot};
 pub use self::status::Status;
 pub use self::tenant::{CreateTenant, DeleteTenant, GetTenant, ListTenants, RevokeTokens, TenantCall, UpdateTenant};
-pub use self::tree::{StreamTree, Tree};
+pub use self::tree::{PointInTime, StreamTree, Tree};
 pub use self::write::{Check, Create, Delete, Multi, MultiOperation, SetAcl, SetData};

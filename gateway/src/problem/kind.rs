@@ -78,7 +78,7 @@ impl From<Reason> for ProblemKind {
             Reason::DiskFull => kind("DISK_FULL", 507, "The disk is full"),
             Reason::Unavailable => kind("UNAVAILABLE", 503, "No server can answer now"),
             Reason::DeadlineExceeded => kind("DEADLINE_EXCEEDED", 504, "The deadline passed"),
-            Reason::Compacted => kind("COMPACTED", 410, "The watch history no longer includes the start"),
+            Reason::Compacted => kind("COMPACTED", 410, "The history does not reach back that far"),
             Reason::Lagged => kind("LAGGED", 503, "Events were read too slowly"),
             Reason::NoWatcher => kind("NO_WATCHER", 404, "The watch does not exist"),
             Reason::TooMany => kind("TOO_MANY", 409, "Too many znodes are affected"),

@@ -4,9 +4,9 @@ use std::borrow::Cow;
 
 use axum::extract::Request;
 use axum::response::Response;
-use quorate_client::TreeNode;
+use quorate_client::{PointInTime, TreeNode};
 use quorate_json::acl::{self, AclEntryDocument};
-use quorate_json::{Encoding, Hex, Mode, StatDocument};
+use quorate_json::{Encoding, Hex, Mode, StatDocument, parse_rfc3339};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -35,9 +35,22 @@ pub(crate) struct TreeParameters {
     /// Report the modes with which to create copies. The directory of a lock then has a reserved `ttl_ms`.
     #[param(example = false)]
     for_copy: Option<bool>,
+    /// Get the subtree as it was: after the txn with this zxid, which may be decimal, or at this time (RFC 3339). The
+    /// status is 410 if the server's history does not reach back that far. Default: the present subtree.
+    #[param(min_length = 1)]
+    at: Option<String>,
     /// Required freshness of the state. Default: `session`.
     #[param(inline)]
     consistency: Option<Consistency>,
+}
+
+/// Parses the parameter `at`.
+fn parse_point(text: &str) -> Result<PointInTime, Problem> {
+    if let Some(Hex(zxid)) = Hex::parse_hex_or_decimal(text) {
+        return Ok(PointInTime::Zxid(zxid));
+    }
+    let invalid = "invalid at: send a zxid, 0x.., or a time such as 2026-11-21T09:08:35Z, with %2B for a plus sign";
+    parse_rfc3339(text).map(PointInTime::TimeMs).ok_or_else(|| Problem::bad_arguments(invalid))
 }
 
 /// The parts of each znode to send.
@@ -141,6 +154,8 @@ impl<'a> NodeDocument<'a> {
 /// response is one JSON document, or with `Accept: application/x-ndjson` one line for each znode and one for the end.
 /// A failure can interrupt the response: it is complete only if the document is valid JSON, or if the last line is the
 /// one for the end.
+///
+/// With `at`, the subtree has the znodes that the client could read then and may read now.
 #[utoipa::path(
     get, path = "/v1/tree/{*path}", tag = "znodes", operation_id = "getTree", params(TreeParameters),
     responses(
@@ -159,11 +174,15 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
         return Err(Problem::bad_arguments("limit must be at least 1"));
     }
     let selection = TreeSelection::parse(parameters.with.as_deref())?;
+    let point = parameters.at.as_deref().map(parse_point).transpose()?;
     let options = options::parse_read(&gateway.config, &parts.headers, parameters.consistency)?;
     let permit = gateway.acquire_stream_permit()?;
     let mut call = gateway.client.stream_tree(&*path).options(options);
     if let Some(levels) = parameters.depth {
         call = call.depth_max(levels);
+    }
+    if let Some(point) = point {
+        call = call.at(point);
     }
     let call = if selection.with_data { call.with_data() } else { call };
     let call = if selection.with_acl { call.with_acl() } else { call };

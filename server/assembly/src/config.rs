@@ -134,6 +134,7 @@ pub struct Config {
     pub memory_limit: u64,
     /// Memory of the watch history.
     pub history_bytes: usize,
+    pub record_authors: bool,
     pub enforce_quotas: bool,
     /// Neither a setting nor a `zoo.cfg` has decided `enforce_quotas`.
     pub guesses_quota_enforcement: bool,
@@ -343,6 +344,7 @@ impl Settings {
                 .memory_limit
                 .map_or_else(|| memory::state_limit(capacity.memory_bytes, history_bytes as u64), |size| size.0),
             history_bytes,
+            record_authors: self.record_authors.unwrap_or(false),
             enforce_quotas: self.enforce_quotas.unwrap_or(true),
             guesses_quota_enforcement: self.enforce_quotas.is_none(),
             backup_label,

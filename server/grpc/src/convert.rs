@@ -3,6 +3,7 @@
 //!
 //! This file has what several kinds of messages share: refusals, paths, stats and ACLs.
 
+mod history;
 mod members;
 mod read;
 mod reply;
@@ -199,12 +200,7 @@ pub(super) fn wire_role(role: Role) -> v1::Role {
 pub fn tree_node(node: TreeNode, with_acl: bool, for_copy: bool) -> v1::TreeNode {
     let TreeNode { path, stat, data, acl, kind } = node;
     let kind = if for_copy { kind } else { kind.effective(stat.data_length > 0) };
-    let (mode, ttl_ms) = match kind {
-        NodeKind::Persistent => (v1::CreateMode::Persistent, 0),
-        NodeKind::Ephemeral(_) => (v1::CreateMode::Ephemeral, 0),
-        NodeKind::Container => (v1::CreateMode::Container, 0),
-        NodeKind::Ttl { ttl_ms } => (v1::CreateMode::Ttl, ttl_ms),
-    };
+    let (mode, ttl_ms) = wire_mode(kind);
     v1::TreeNode {
         path,
         stat: Some(wire_stat(&stat)),
@@ -212,5 +208,15 @@ pub fn tree_node(node: TreeNode, with_acl: bool, for_copy: bool) -> v1::TreeNode
         acl: with_acl.then(|| wire_acl(acl.entries())),
         mode: mode.into(),
         ttl_ms,
+    }
+}
+
+/// The mode of a znode, and its time to live or 0.
+fn wire_mode(kind: NodeKind) -> (v1::CreateMode, u64) {
+    match kind {
+        NodeKind::Persistent => (v1::CreateMode::Persistent, 0),
+        NodeKind::Ephemeral(_) => (v1::CreateMode::Ephemeral, 0),
+        NodeKind::Container => (v1::CreateMode::Container, 0),
+        NodeKind::Ttl { ttl_ms } => (v1::CreateMode::Ttl, ttl_ms),
     }
 }

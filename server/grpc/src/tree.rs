@@ -18,10 +18,12 @@ pub(super) struct TreeStream {
     tenant: Option<TenantName>,
     with_acl: bool,
     for_copy: bool,
+    /// The requested point in the past, which each response confirms.
+    at: Option<v1::stream_tree_response::At>,
     /// Zxid of the streamed state.
     zxid: Zxid,
-    /// Znodes for the next response.
-    nodes: Vec<TreeNode>,
+    /// Znodes for the next response; `None` if no response is due.
+    nodes: Option<Vec<TreeNode>>,
 }
 
 /// Adds the request for the replica to `outgoing`, and returns the handler of the stream.
@@ -30,10 +32,14 @@ pub(super) fn begin(
     request: v1::StreamTreeRequest,
     outgoing: &mut Outgoing,
 ) -> Result<TreeStream, Refusal> {
-    let v1::StreamTreeRequest { with_acl, for_copy, .. } = request;
+    let v1::StreamTreeRequest { with_acl, for_copy, at, .. } = request;
+    let at = at.map(|at| match at {
+        v1::stream_tree_request::At::AtZxid(zxid) => v1::stream_tree_response::At::AtZxid(zxid),
+        v1::stream_tree_request::At::AtTimeMs(time_ms) => v1::stream_tree_response::At::AtTimeMs(time_ms),
+    });
     let request = call.build_request(convert::stream_tree(request)?)?;
     outgoing.push((Tag(0), request));
-    Ok(TreeStream { tenant: call.caller.tenant.clone(), with_acl, for_copy, zxid: Zxid::ZERO, nodes: Vec::new() })
+    Ok(TreeStream { tenant: call.caller.tenant.clone(), with_acl, for_copy, at, zxid: Zxid::ZERO, nodes: None })
 }
 
 impl StreamHandler for TreeStream {
@@ -53,17 +59,14 @@ impl StreamHandler for TreeStream {
     fn on_delivery(&mut self, delivery: Delivery, published: &Published, _: &mut Outgoing) -> Flow {
         let (zxid, nodes) = nodes_in(delivery, published)?;
         self.zxid = zxid;
-        self.nodes.extend(nodes);
+        self.nodes.get_or_insert_default().extend(nodes);
         ControlFlow::Continue(())
     }
 
     fn next_response(&mut self, header: impl FnOnce() -> v1::ReplyHeader) -> Option<v1::StreamTreeResponse> {
-        if self.nodes.is_empty() {
-            return None;
-        }
-        let nodes = std::mem::take(&mut self.nodes);
+        let nodes = self.nodes.take()?;
         let nodes = nodes.into_iter().map(|node| convert::tree_node(node, self.with_acl, self.for_copy)).collect();
-        Some(v1::StreamTreeResponse { header: Some(header()), zxid: self.zxid.0, nodes })
+        Some(v1::StreamTreeResponse { header: Some(header()), zxid: self.zxid.0, nodes, at: self.at })
     }
 
     fn is_finished(&self) -> bool {

@@ -22,6 +22,8 @@ pub struct Config {
     pub hash_seed: u64,
     /// Bytes of past changes from which watches can resume.
     pub history_bytes: usize,
+    /// Whether this server, as the leader, names the author in each txn once all members support that.
+    pub record_authors: bool,
     /// See [`limits::READ_TIMEOUT_MS`].
     pub read_timeout_ms: u64,
     /// Records between two snapshots.
@@ -76,6 +78,7 @@ impl Config {
             incarnation,
             hash_seed: incarnation,
             history_bytes: limits::HISTORY_BYTES,
+            record_authors: false,
             read_timeout_ms: limits::READ_TIMEOUT_MS,
             snapshot_records: limits::SNAPSHOT_RECORDS,
             snapshot_bytes: limits::SNAPSHOT_BYTES,

@@ -1,20 +1,26 @@
-//! `ChangeHistory`: a window of the latest changes of the replicated state, from which watches resume.
+//! `ChangeHistory`: a window of the latest changes of the replicated state. Watches resume from it, users list it, and
+//! the trees of the past are rolled back with it.
 //!
 //! Changes are packed in segments of many txns, and the window drops whole segments. Watches are matched with the
 //! packed changes, and only matching changes are unpacked.
 //!
 //! Invariant: the window contains every change of every txn in `(start, end]`, and no other change. If some changes of
 //! this range are unknown or too large, the window is cleared and begins after them: this is a *gap*.
+//!
+//! The log lacks the values that its txns have overwritten. So the changes that a restarted server reads from the log
+//! before its snapshot serve watches, but cannot be rolled back: see `past_state`.
 
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
 use bytes::Bytes;
 use quorate_tree::Tree;
-use quorate_types::{Change, ChangeKind, Path, Resume, SHARED_VALUE_BYTES, Zxid};
+use quorate_types::{AclChange, Author, Change, ChangeKind, Path, Resume, SHARED_VALUE_BYTES, TenantName, Zxid};
 
 mod acl_log;
 mod changes;
+mod packing;
+mod past_state;
 mod protections;
 mod quiet;
 mod segment;
@@ -22,10 +28,12 @@ mod znode_changes;
 
 pub(crate) use acl_log::LoggedAcl;
 pub(crate) use changes::{ChangeRef, Changes};
+pub(crate) use past_state::PastState;
 use protections::Protection;
 use quiet::LastChanges;
 pub(crate) use quiet::Prefixes;
-use segment::Segment;
+pub(crate) use segment::{PackedChange, Step, StoredAclChange};
+use segment::{Segment, StoredTxn};
 
 /// Size at which a segment is complete, so that some hundred ordinary changes share its overhead.
 const SEGMENT_BYTES: usize = 64 * 1024;
@@ -43,12 +51,16 @@ const STORED_TXN_BYTES_MAX: usize = 1 << 30;
 pub struct ChangeHistory {
     /// No segment is empty, and only the last one is incomplete.
     segments: VecDeque<Segment>,
-    /// The sequence number of the next txn. Only gaps and txns with changes are counted.
+    /// The sequence number of the next txn. Only gaps and txns that change znodes or ACLs are counted.
     next: u64,
     /// The window contains the changes after this zxid.
     start: Zxid,
     /// The window contains the changes up to this zxid.
     end: Zxid,
+    /// The oldest state to which the changes in the window can be rolled back. Never before `start`.
+    oldest_state: PastState,
+    /// The last state in which a restore was replacing the znodes of each tenant.
+    restored_tenants: BTreeMap<TenantName, PastState>,
     /// Size of all segments but the last.
     complete_bytes: usize,
     /// Their part of [`ChangeHistory::overwritten_bytes`].
@@ -65,6 +77,37 @@ pub struct ChangeHistory {
     last_changes: LastChanges,
     /// Of the changes that no zxid in a stat shows, such as those of ACLs.
     last_without_stat: LastChanges,
+}
+
+/// What a committed txn has changed.
+#[derive(Debug)]
+pub(crate) struct TxnChanges<'a> {
+    pub(crate) zxid: Zxid,
+    pub(crate) time_ms: i64,
+    pub(crate) author: Option<&'a Author>,
+    pub(crate) changes: Vec<Change>,
+    pub(crate) acl_changes: &'a [AclChange],
+}
+
+impl<'a> TxnChanges<'a> {
+    /// A txn without an author that has changed no ACL.
+    pub(crate) fn new(zxid: Zxid, time_ms: i64, changes: Vec<Change>) -> TxnChanges<'a> {
+        TxnChanges { zxid, time_ms, author: None, changes, acl_changes: &[] }
+    }
+
+    /// The record that `tree` has just applied, with the `changes` that it has returned.
+    pub(crate) fn applied(tree: &'a Tree, author: Option<&'a Author>, changes: Vec<Change>) -> TxnChanges<'a> {
+        let acl_changes = tree.acl_changes();
+        TxnChanges { zxid: tree.applied(), time_ms: tree.last_time_ms(), author, changes, acl_changes }
+    }
+
+    /// Bytes of the paths and data.
+    fn content_bytes(&self) -> usize {
+        let data = |data: &Option<Bytes>| data.as_ref().map_or(0, Bytes::len);
+        let of_znodes = self.changes.iter().map(|it| it.path.len() + data(&it.data) + data(&it.previous_data));
+        let of_acls = self.acl_changes.iter().map(|change| change.path.len());
+        of_znodes.chain(of_acls).sum()
+    }
 }
 
 /// A position in the history: before the change with index `from` in the txn with sequence number `txn`.
@@ -106,7 +149,7 @@ impl<'a> HistoryReader<'a> {
         skipped.map(Segment::last_zxid)
     }
 
-    /// Returns the next txn and its changes, at least one; `None` at the end.
+    /// Returns the next txn and its changes, which are none if it has changed only ACLs; `None` at the end.
     #[inline]
     pub(crate) fn next(&mut self) -> Option<(Zxid, Changes<'a>)> {
         let HistoryCursor { txn, from } = self.cursor;
@@ -130,6 +173,8 @@ impl ChangeHistory {
             next: 0,
             start,
             end: start,
+            oldest_state: PastState { zxid: start, time_ms: 0 },
+            restored_tenants: BTreeMap::new(),
             complete_bytes: 0,
             complete_overwritten_bytes: 0,
             bytes_max,
@@ -143,13 +188,15 @@ impl ChangeHistory {
     }
 
     /// Appends the changes of a txn, and drops the oldest segments above the limit.
-    pub fn push(&mut self, zxid: Zxid, time_ms: i64, changes: Vec<Change>) {
+    pub(crate) fn push(&mut self, txn: TxnChanges<'_>) {
+        let zxid = txn.zxid;
         assert!(zxid >= self.end, "the history is at {:?} and cannot go back to {zxid:?}", self.end);
         self.end = zxid;
-        if changes.is_empty() {
+        if txn.changes.is_empty() && txn.acl_changes.is_empty() {
             return;
         }
-        for Change { kind, index, path, stat, .. } in &changes {
+        self.add_acl_changes(zxid, txn.acl_changes);
+        for Change { kind, index, path, stat, .. } in &txn.changes {
             let prefixes = Prefixes::of(path);
             self.last_changes.add(prefixes, Resume { zxid, index: *index });
             self.open_segment().subtrees.add(prefixes);
@@ -158,10 +205,10 @@ impl ChangeHistory {
                 self.last_without_stat.add(prefixes, Resume { zxid, index: u32::MAX });
             }
         }
-        if changes.iter().map(content_bytes).sum::<usize>() > self.bytes_max.min(STORED_TXN_BYTES_MAX) {
-            return self.clear(zxid);
+        if txn.content_bytes() > self.bytes_max.min(STORED_TXN_BYTES_MAX) {
+            return self.clear(PastState { zxid, time_ms: txn.time_ms });
         }
-        self.open_segment().push(zxid, time_ms, changes);
+        self.open_segment().push(txn);
         self.next += 1;
         while self.bytes() > self.bytes_max {
             self.drop_oldest_segment();
@@ -169,14 +216,14 @@ impl ChangeHistory {
     }
 
     /// Appends changes that `tree` already contains, and whose data are parts of a batch of the log.
-    pub(crate) fn push_logged(&mut self, zxid: Zxid, time_ms: i64, mut changes: Vec<Change>, tree: &Tree) {
-        for Change { path, data, .. } in &mut changes {
+    pub(crate) fn push_logged(&mut self, mut txn: TxnChanges<'_>, tree: &Tree) {
+        for Change { path, data, .. } in &mut txn.changes {
             if let Some(data) = data.as_mut().filter(|data| data.len() >= SHARED_VALUE_BYTES) {
                 let stored = Path::new_long(path.as_str()).ok().and_then(|path| tree.data(&path)?);
                 *data = stored.filter(|stored| *stored == *data).unwrap_or_else(|| Bytes::copy_from_slice(data));
             }
         }
-        self.push(zxid, time_ms, changes);
+        self.push(txn);
     }
 
     /// Returns the segment for the next txn.
@@ -201,26 +248,28 @@ impl ChangeHistory {
     fn drop_oldest_segment(&mut self) {
         let oldest = self.segments.pop_front().expect("only existing segments have bytes");
         self.start = oldest.last_zxid();
+        self.limit_rollbacks_to(oldest.last_state());
         if !self.segments.is_empty() {
             self.complete_bytes -= oldest.bytes();
             self.complete_overwritten_bytes -= oldest.overwritten_bytes;
         }
     }
 
-    /// Clears the window, which then begins after `zxid`, because changes up to `zxid` are unknown.
-    pub fn push_gap(&mut self, zxid: Zxid) {
+    /// Clears the window, which then begins after the txn with this zxid and time, because changes up to it are unknown.
+    pub fn push_gap(&mut self, zxid: Zxid, time_ms: i64) {
         assert!(zxid >= self.end, "the history is at {:?} and cannot go back to {zxid:?}", self.end);
         self.known_after = zxid;
-        self.clear(zxid);
+        self.clear(PastState { zxid, time_ms });
     }
 
-    fn clear(&mut self, zxid: Zxid) {
+    fn clear(&mut self, state: PastState) {
         // A new sequence number invalidates cursors at the end, too.
         self.next += 1;
         self.segments.clear();
         (self.complete_bytes, self.complete_overwritten_bytes) = (0, 0);
-        self.start = zxid;
-        self.end = zxid;
+        self.start = state.zxid;
+        self.end = state.zxid;
+        self.limit_rollbacks_to(state);
     }
 
     /// The oldest zxid from which a watch can resume: every later change is in the window.
@@ -263,7 +312,7 @@ impl ChangeHistory {
         if zxid > resume.zxid {
             return Some(cursor);
         }
-        let has_all_changes = is_after_whole_txn || resume.index >= change_count - 1;
+        let has_all_changes = is_after_whole_txn || resume.index + 1 >= change_count;
         Some(if has_all_changes {
             HistoryCursor { txn: txn + 1, from: 0 }
         } else {
@@ -279,12 +328,13 @@ impl ChangeHistory {
         let segment = if is_at_end { segments.len() } else { later.checked_sub(1)? };
         Some(HistoryReader { segments, segment, cursor })
     }
-}
 
-/// Bytes of a change's path and data.
-fn content_bytes(change: &Change) -> usize {
-    let data = |data: &Option<Bytes>| data.as_ref().map_or(0, Bytes::len);
-    change.path.len() + data(&change.data) + data(&change.previous_data)
+    /// The txns up to `last`, newest first.
+    pub(crate) fn txns_through(&self, last: Zxid) -> impl Iterator<Item = StoredTxn<'_>> {
+        let older = self.segments.partition_point(|segment| segment.last_zxid() < last);
+        let txns = self.segments.iter().take(older + 1).rev().flat_map(Segment::newest_txns);
+        txns.skip_while(move |txn| txn.zxid > last)
+    }
 }
 
 #[cfg(test)]

@@ -21,7 +21,7 @@ use core::ops::Range;
 use quorate_types::{Code, Error, SHARED_VALUE_BYTES, WatchId, Zxid};
 
 use self::sizes::item_bytes;
-pub(crate) use self::sizes::{DELIVERY_BYTES, event_bytes, node_bytes};
+pub(crate) use self::sizes::{DELIVERY_BYTES, event_bytes, listed_change_bytes, node_bytes};
 pub use self::sizes::{delivery_bytes, own_delivery_bytes, own_response_bytes, response_bytes};
 use crate::{Delivery, WatchIds, WatchItem};
 

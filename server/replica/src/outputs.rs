@@ -107,7 +107,7 @@ impl Replica {
             },
             FrameKind::Marker | FrameKind::Reconfig | FrameKind::ConfigFinal => {
                 self.cx.tree.advance(zxid);
-                self.watches.on_applied(&self.cx.tree, zxid, Vec::new(), &mut self.cx.effects);
+                self.watches.on_applied(&self.cx.tree, zxid, None, Vec::new(), &mut self.cx.effects);
                 match frame.kind() {
                     FrameKind::Reconfig => self.membership.on_change_applied(frame),
                     FrameKind::ConfigFinal => self.membership.on_change_final(frame, &mut self.cx),
@@ -134,6 +134,7 @@ impl Replica {
         }
         let sessions: Option<Vec<SessionId>> =
             txn.replaces_state().then(|| self.cx.tree.sessions().map(|session| session.id).collect());
+        self.watches.history_mut().add_tenant_restore(zxid, txn, &self.cx.tree);
         let changes = self.cx.tree.apply(zxid, txn);
         self.apply_budget.charge_updates(updates_of(txn).max(changes.len()));
         let is_awaited = self.cx.pending.remove_applied(zxid);
@@ -150,7 +151,7 @@ impl Replica {
                 self.integrity.on_state_replaced();
                 self.watches.on_state_replaced(&self.cx.tree, zxid, &mut self.cx.effects);
             }
-            None => self.watches.on_applied(&self.cx.tree, zxid, changes, &mut self.cx.effects),
+            None => self.watches.on_applied(&self.cx.tree, zxid, txn.author.as_ref(), changes, &mut self.cx.effects),
         }
         self.apply_budget.charge_events(self.cx.effects.outbox.len() - first_event);
         if txn.route.server == self.cx.config.server {
@@ -257,6 +258,7 @@ impl Replica {
     fn begin_to_lead(&mut self) {
         self.allow_decreasing_times_if_supported();
         writes::update_limits(&mut self.cx);
+        writes::record_authors_if_supported(&mut self.cx);
         self.membership.on_leader_found(&mut self.cx);
         self.sessions.begin_to_lead(&mut self.cx);
         self.on_leader_found();

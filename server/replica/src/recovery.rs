@@ -9,7 +9,7 @@ use quorate_types::{FoundingId, Frame, FrameKind, LogPosition, Now, ServerId, Ti
 use quorate_zab::{Configs, DurableState, Promise, SnapshotBase, VotingStatus, Zab};
 
 use crate::config::Config;
-use crate::history::ChangeHistory;
+use crate::history::{ChangeHistory, PastState, TxnChanges};
 use crate::replica::Replica;
 use crate::watch::{WatchConfig, Watches};
 use crate::writes::{UnknownTxn, decode};
@@ -72,7 +72,7 @@ impl Recovery {
         let base = state.base.position.zxid;
         assert_eq!(tree.applied(), base, "the recovered tree and the snapshot have different zxids");
         Recovery {
-            watch_history: ChangeHistory::new(base, config.history_bytes),
+            watch_history: empty_history(base, &tree, &config),
             log: quorate_zab::History::from_snapshot(&state.base),
             state: RecoveredState { commit: state.commit.max(base), ..state },
             config,
@@ -113,7 +113,7 @@ impl Recovery {
     fn rebuild_watch_history(&mut self, frame: &Frame, is_first: bool) -> Result<(), UnknownTxn> {
         if is_first {
             // The log does not contain earlier changes.
-            self.watch_history = ChangeHistory::new(Zxid(frame.zxid().0 - 1), self.config.history_bytes);
+            self.watch_history = empty_history(Zxid(frame.zxid().0 - 1), &self.tree, &self.config);
         }
         match frame.kind() {
             FrameKind::Txn => {
@@ -121,13 +121,17 @@ impl Recovery {
                 self.watch_history.add_protections(frame.zxid(), &txn);
                 self.watch_history.add_unknown_acl_changes(frame.zxid(), &txn);
                 match txn.changes(frame.zxid()) {
-                    Some(changes) => self.watch_history.push_logged(frame.zxid(), txn.time_ms, changes, &self.tree),
+                    Some(changes) => {
+                        let changes = TxnChanges::new(frame.zxid(), txn.time_ms, changes);
+                        let author = txn.author.as_ref();
+                        self.watch_history.push_logged(TxnChanges { author, ..changes }, &self.tree);
+                    }
                     // The record does not list its changes, so no watch can resume from before it.
-                    None => self.watch_history.push_gap(frame.zxid()),
+                    None => self.watch_history.push_gap(frame.zxid(), txn.time_ms),
                 }
             }
             FrameKind::Marker | FrameKind::Reconfig | FrameKind::ConfigFinal => {
-                self.watch_history.push(frame.zxid(), 0, Vec::new());
+                self.watch_history.push(TxnChanges::new(frame.zxid(), 0, Vec::new()));
             }
         }
         Ok(())
@@ -141,17 +145,17 @@ impl Recovery {
                 if txn.replaces_state() {
                     self.ended_timelines.extend(self.tree.timeline().map(|timeline| timeline.id));
                 }
+                self.watch_history.add_tenant_restore(zxid, &txn, &self.tree);
                 let changes = self.tree.apply(zxid, &txn);
-                self.watch_history.add_acl_changes(zxid, self.tree.acl_changes());
                 self.watch_history.add_protections(zxid, &txn);
                 match txn.replaces_state() {
-                    true => self.watch_history.push_gap(zxid),
-                    false => self.watch_history.push(zxid, txn.time_ms, changes),
+                    true => self.watch_history.push_gap(zxid, txn.time_ms),
+                    false => self.watch_history.push(TxnChanges::applied(&self.tree, txn.author.as_ref(), changes)),
                 }
             }
             FrameKind::Marker | FrameKind::Reconfig | FrameKind::ConfigFinal => {
                 self.tree.advance(zxid);
-                self.watch_history.push(zxid, 0, Vec::new());
+                self.watch_history.push(TxnChanges::new(zxid, 0, Vec::new()));
             }
         }
         Ok(())
@@ -214,4 +218,11 @@ impl Recovery {
         replica.start(self.replayed_records, self.replayed_bytes, now);
         replica
     }
+}
+
+/// A history that begins after `start`, and cannot be rolled back beyond the state of the `snapshot`.
+fn empty_history(start: Zxid, snapshot: &Tree, config: &Config) -> ChangeHistory {
+    let mut history = ChangeHistory::new(start, config.history_bytes);
+    history.limit_rollbacks_to(PastState { zxid: snapshot.applied(), time_ms: snapshot.last_time_ms() });
+    history
 }

@@ -5,8 +5,8 @@
 
 use quorate_tree::Tree;
 use quorate_types::{
-    Code, Error, Features, LocalOp, Precondition, Proposal, Request, Restore, StreamWatch, TimelineId, Update, WatchOp,
-    WriteOp, Zxid,
+    Code, Error, Features, LocalOp, PointInTime, Precondition, Proposal, Request, Restore, StreamTree, StreamWatch,
+    TimelineId, Update, WatchOp, WriteOp, Zxid,
 };
 
 use crate::context::Context;
@@ -41,6 +41,7 @@ impl TimelineNaming {
 pub(crate) fn is_current(request: &Request<LocalOp>, tree: &Tree) -> bool {
     let zxid = match &request.op {
         LocalOp::Watch(WatchOp::Create(StreamWatch { start: Some(start), .. })) => start.zxid,
+        LocalOp::StreamTree(StreamTree { at: Some(PointInTime::Zxid(zxid)), .. }) => request.min_zxid.max(*zxid),
         _ => request.min_zxid,
     };
     request.timeline.holds(tree.timeline(), zxid)

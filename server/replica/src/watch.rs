@@ -16,6 +16,7 @@
 //! | `live`, `registry`, `event_fanout` | find the watches of a change, and build one item for all equal events |
 //! | `catchup`, `recent` | watches behind the end of the history, and recent events for reuse |
 //! | `job`, `initial`, `tree_stream`, `traversal` | the state of a subtree at one zxid |
+//! | `rollback`, `past_znodes` | the state of a subtree at an earlier zxid |
 //! | `visibility`, `tenant_counts` | the boundary between tenants, and the number of watches of each tenant |
 //! | `work`, `slice`, `streams` | the work that is done in slices, as fast as the clients read |
 //! | `turns` | which of the large initial states and trees are sent at the same time |
@@ -41,11 +42,11 @@ use alloc::vec::Vec;
 use quorate_tree::Tree;
 use quorate_types::contender::Contender;
 use quorate_types::{
-    Caller, Change, Code, Error, Now, OutboxId, Path, ReadOp, Response, StreamTree, Tag, Tally, TenantName, WatchId,
-    WatchOp, WatchSummary, Zxid,
+    Author, Caller, Change, Code, Error, Now, OutboxId, Path, ReadOp, Response, StreamTree, Tag, Tally, TenantName,
+    WatchId, WatchOp, WatchSummary, Zxid,
 };
 
-use crate::history::{ChangeHistory, Changes};
+use crate::history::{ChangeHistory, Changes, TxnChanges};
 use crate::{Effects, Map, SpareMemory, limits};
 
 mod access;
@@ -55,9 +56,11 @@ pub(crate) mod ids;
 mod initial;
 mod job;
 mod live;
+mod past_znodes;
 mod recent;
 mod registry;
 mod replaced;
+mod rollback;
 pub(crate) mod sample;
 mod slice;
 mod streaming;
@@ -198,18 +201,24 @@ impl Watches {
 
     /// Adds the changes of a txn to the history, and emits their events. Call it for every txn after `tree` has applied
     /// it, and before any reply that contains its changes.
-    pub(crate) fn on_applied(&mut self, tree: &Tree, zxid: Zxid, changes: Vec<Change>, out: &mut Effects) {
+    pub(crate) fn on_applied(
+        &mut self,
+        tree: &Tree,
+        zxid: Zxid,
+        author: Option<&Author>,
+        changes: Vec<Change>,
+        out: &mut Effects,
+    ) {
         assert_eq!(tree.applied(), zxid, "events are emitted as soon as a txn is applied");
         self.follow_tenant_restore(tree, out);
         self.check_live_access(tree, &changes, out);
-        self.history.add_acl_changes(zxid, tree.acl_changes());
         if !changes.is_empty() {
             self.zookeeper.on_applied(tree.tenants(), &changes, out);
             let first = out.outbox.len();
             self.live.emit(tree.tenants(), Changes::Applied(&changes), &mut self.fanout, out);
             self.discard_for_closed(first, out);
         }
-        self.history.push(zxid, tree.last_time_ms(), changes);
+        self.history.push(TxnChanges::applied(tree, author, changes));
     }
 
     /// Creates, removes or checks watches. Operations on streaming watches return `None`: an item of the watch answers
@@ -283,7 +292,7 @@ impl Watches {
     ) -> Result<(), Error> {
         let path = request.path.as_str();
         tree.check_tenant(path, caller)?;
-        if tree.stat(path).is_none() {
+        if request.at.is_none() && tree.stat(path).is_none() {
             return Err(Error::at(Code::NoNode, path, "there is no such znode"));
         }
         let views_max = self.config.views_max;
@@ -391,6 +400,11 @@ impl Watches {
 
     pub(crate) fn history_mut(&mut self) -> &mut ChangeHistory {
         &mut self.history
+    }
+
+    #[cfg(test)]
+    pub(crate) fn set_slice_items(&mut self, items: usize) {
+        self.config.slice_items = items;
     }
 }
 

@@ -179,6 +179,12 @@ pub(crate) fn update_limits(cx: &mut Context) {
     cx.pending.set_limits(limits);
 }
 
+/// On a leader: lets txns name their authors, if this server's settings ask for that and all members can read them.
+pub(crate) fn record_authors_if_supported(cx: &mut Context) {
+    let records_authors = cx.config.record_authors && cx.agreement.zab.common_features().contains(Features::AUTHORS);
+    cx.pending.record_authors(records_authors);
+}
+
 /// On a leader: rejects the last step of a restore if a member could not read the backup.
 pub(crate) fn check_members(op: &Update, cx: &Context) -> Result<(), Error> {
     if !matches!(op, Update::Restore(Restore::Finish { .. })) || !cx.tree.restores_higher_limits() || is_supported(cx) {

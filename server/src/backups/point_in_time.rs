@@ -375,7 +375,7 @@ mod tests {
         for time_ms in times_ms {
             let body = TxnBody::Ops { kind: RequestKind::Single, ops: std::iter::once(TxnOp::Check).collect() };
             let (session, route) = (SessionId::NONE, Route::default());
-            let txn = Txn { time_ms: *time_ms, session, request: None, route, body };
+            let txn = Txn { time_ms: *time_ms, session, request: None, route, author: None, body };
             let last = frames.last().unwrap();
             frames.push(Frame::encode(FrameKind::Txn, last.zxid().next(), last.chain(), &txn.encode()));
         }

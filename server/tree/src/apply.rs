@@ -10,7 +10,8 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use quorate_types::txn::RequestFingerprint;
 use quorate_types::{
-    Acl, AclChange, Change, ChangeKind, NodeKind, SessionId, SessionSecret, TenantId, Txn, TxnBody, TxnOp, Zxid, path,
+    Acl, AclChange, BeforeImage, Change, ChangeKind, NodeKind, OverwrittenStat, SessionId, SessionSecret, Stat,
+    TenantId, Txn, TxnBody, TxnOp, Zxid, path,
 };
 
 use crate::digest::Digest;
@@ -77,14 +78,14 @@ impl Tree {
         match op {
             TxnOp::Create { path, data, acl, kind, parent_creations, parent_acl: _, copied_creations } => {
                 let create = |tree: &mut Tree| {
-                    if let Some(parent) = copied_creations.and_then(|_| path::parent(path)) {
-                        tree.raise_creations(parent, parent_creations - 1);
-                    }
+                    let Some(creations) = *copied_creations else {
+                        return tree.create(context, path, data.as_ref(), acl, *kind, *parent_creations);
+                    };
+                    let parent = path::parent(path).expect("no txn creates the root");
+                    let overwritten = OverwrittenStat::of_parent(tree.raise_creations(parent, parent_creations - 1));
                     let change = tree.create(context, path, data.as_ref(), acl, *kind, *parent_creations);
-                    if let Some(creations) = *copied_creations {
-                        tree.raise_creations(path, creations.into());
-                    }
-                    change
+                    tree.raise_creations(path, creations.into());
+                    Change { before_image: Some(BeforeImage { kind: *kind, overwritten }), ..change }
                 };
                 let is_copy = self.takeover.as_ref().is_some_and(|takeover| !takeover.phase.decides());
                 Some(if is_copy { self.hide_from_zookeeper(create) } else { create(self) })
@@ -97,7 +98,7 @@ impl Tree {
                 Some(self.set_data(context, path, data.as_ref(), stat.version))
             }
             TxnOp::SetAcl { path, acl, stat } => {
-                self.set_acl(path, acl, stat.aversion);
+                self.set_acl(context, path, acl, stat.aversion);
                 None
             }
             TxnOp::Check => None,
@@ -123,6 +124,7 @@ impl Tree {
             "{path} is child number {creations} created under its parent, but number {parent_creations} in the txn"
         );
         assert!(!before.kind().owner().is_some(), "the parent of the new {path} is ephemeral");
+        let overwritten = OverwrittenStat::of_parent(before.stat());
 
         let acl_id = self.acls.acquire(acl);
         let (data_slice, last_view) = (data.map(|data| &data[..]), self.views.last_view());
@@ -153,15 +155,18 @@ impl Tree {
             previous_data: None,
             acl: acl.clone(),
             parent_acl: self.acl_of(parent).clone(),
+            before_image: Some(BeforeImage { kind, overwritten }),
         }
     }
 
-    /// Counts children as created and deleted, until the znode has had this many.
-    fn raise_creations(&mut self, path: &str, creations: u64) {
+    /// Counts children as created and deleted, until the znode has had this many. Returns its stat before that.
+    fn raise_creations(&mut self, path: &str, creations: u64) -> Stat {
         let id = self.lookup(path).unwrap_or_else(|| panic!("the txn counts children of {path}, which does not exist"));
-        let (creations, pzxid) = (creations.max(self.slab[id].creations()), self.slab[id].pzxid());
-        self.update_stat(id, path, |tree| tree.slab[id].set_creations_and_pzxid(creations, pzxid));
+        let before = self.slab[id].stat();
+        let creations = creations.max(self.slab[id].creations());
+        self.update_stat(id, path, |tree| tree.slab[id].set_creations_and_pzxid(creations, before.pzxid));
         self.deadlines.update(id, &self.slab[id]);
+        before
     }
 
     pub(crate) fn delete(&mut self, Context { zxid, index, .. }: Context, id: ZnodeId, path: &str) -> Change {
@@ -181,6 +186,8 @@ impl Tree {
             self.sessions.remove_ephemeral(session, id);
         }
         let parent = self.slab[id].parent;
+        let overwritten = OverwrittenStat::of_parent(self.slab[parent].stat());
+        let before_image = BeforeImage { kind: self.slab[id].kind(), overwritten };
         self.update_stat(parent, parent_path, |tree| {
             tree.unlink(parent, id);
             let creations = tree.slab[parent].creations();
@@ -202,6 +209,7 @@ impl Tree {
             previous_data: znode.into_data(),
             acl,
             parent_acl: self.acl_of(parent).clone(),
+            before_image: Some(before_image),
         }
     }
 
@@ -214,6 +222,7 @@ impl Tree {
         self.update_digest(id, path, Digest::subtract);
         self.subtract_usage(id, path);
         let znode = &mut self.slab[id];
+        let before_image = BeforeImage { kind: znode.kind(), overwritten: OverwrittenStat::of_znode(znode.stat()) };
         let previous_data = znode.replace_data(data.map(|data| &data[..]), &self.values);
         (znode.version, znode.mzxid, znode.mtime_ms) = (version, zxid, time_ms);
         let stat = znode.stat();
@@ -235,14 +244,21 @@ impl Tree {
             acl: self.acl_of(id).clone(),
             // Not used: a data change does not change the parent's children.
             parent_acl: self.acl_of(id).clone(),
+            before_image: Some(before_image),
         }
     }
 
-    pub(crate) fn set_acl(&mut self, path: &str, acl: &Acl, decided: i32) {
+    pub(crate) fn set_acl(&mut self, context: Context, path: &str, acl: &Acl, decided: i32) {
         let id = self.lookup(path).unwrap_or_else(|| panic!("the txn sets the ACL of {path}, which does not exist"));
         let aversion = znode::next_version(self.slab[id].aversion);
         assert!(aversion == decided, "the new ACL version of {path} is {aversion}, but {decided} in the txn");
-        self.acl_changes.push(AclChange { path: path.into(), before: self.acl_of(id).clone(), after: acl.clone() });
+        self.acl_changes.push(AclChange {
+            path: path.into(),
+            before: self.acl_of(id).clone(),
+            after: acl.clone(),
+            aversion_before: self.slab[id].aversion,
+            index: context.index,
+        });
         self.update_stat(id, path, |tree| {
             tree.replace_acl(id, path, acl);
             tree.slab[id].aversion = aversion;

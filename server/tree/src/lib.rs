@@ -46,6 +46,7 @@ mod tree;
 // Operations on the state.
 pub mod acl;
 mod apply;
+mod author;
 mod count;
 mod discard;
 mod expiry_sweep;

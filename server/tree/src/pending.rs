@@ -28,14 +28,15 @@ use alloc::sync::Arc;
 use quorate_types::limits::{HIGHEST_TXN_BYTES, WriteLimits};
 use quorate_types::txn::{RequestKind, Route};
 use quorate_types::{
-    Caller, Code, Error, RequestId, Response, SessionId, TakeoverStep, TenantName, TimelineId, Txn, TxnBody, TxnOp,
-    Update, WriteOp, Zxid,
+    Author, Caller, Code, Error, RequestId, Response, SessionId, TakeoverStep, TenantName, TimelineId, Txn, TxnBody,
+    TxnOp, Update, WriteOp, Zxid,
 };
 use smallvec::SmallVec;
 
 use self::overlay::Overlay;
 use self::preparation::{Policy, Preparation};
 use self::request_ids::PendingRequestIds;
+use crate::author::author_of;
 use crate::stored_results::ClientKey;
 use crate::{Tree, quotas, tenants};
 
@@ -85,6 +86,7 @@ pub struct Pending {
     last_time_ms: i64,
     /// See [`Pending::keep_times_ascending`].
     keeps_times_ascending: bool,
+    records_authors: bool,
     /// The pending step of a restore, see [`Pending::must_wait`].
     restore_step: Option<PendingStep>,
     /// The last pending txn that sets a quota or changes a tenant, see [`Pending::must_wait`].
@@ -128,6 +130,7 @@ impl Pending {
             in_flight: VecDeque::new(),
             last_time_ms: i64::MIN,
             keeps_times_ascending: false,
+            records_authors: false,
             restore_step: None,
             limits_change: None,
             phase_change: None,
@@ -152,6 +155,11 @@ impl Pending {
     /// than the txn before.
     pub fn keep_times_ascending(&mut self, keeps_times_ascending: bool) {
         self.keeps_times_ascending = keeps_times_ascending;
+    }
+
+    /// Sets whether later txns name their authors. By default they do not, because earlier releases cannot read that.
+    pub fn record_authors(&mut self, records_authors: bool) {
+        self.records_authors = records_authors;
     }
 
     /// Whether all requests must wait for pending txns: while the last step of a restore or a new phase of a takeover
@@ -182,17 +190,22 @@ impl Pending {
     /// # Panics
     /// If `request.zxid` is not after all pending and applied txns, or if the request [must wait](Pending::must_wait).
     pub fn prepare(&mut self, tree: &Tree, request: &PrepareRequest<'_>) -> Prepared {
+        let author = self.records_authors.then(|| author_of(request.caller));
+        self.prepare_as(author, tree, request)
+    }
+
+    fn prepare_as(&mut self, author: Option<Author>, tree: &Tree, request: &PrepareRequest<'_>) -> Prepared {
         let latest = self.in_flight.back().map_or(tree.applied(), |last| last.zxid.max(tree.applied()));
         assert!(request.zxid > latest, "the zxid of a new txn is {:?}, which is not after {latest:?}", request.zxid);
         assert!(!self.must_wait(request.op), "the request at {:?} must wait for pending txns", request.zxid);
         // A new session is independent of the session in which it is requested.
         let is_opening = matches!(request.op, Update::OpenSession { .. });
         let session = if is_opening { SessionId::NONE } else { request.session };
-        self.try_prepare(tree, &PrepareRequest { session, ..*request })
+        self.try_prepare(author, tree, &PrepareRequest { session, ..*request })
             .unwrap_or_else(|error| Prepared::Answer(Err(error)))
     }
 
-    /// Prepares a write of the server itself.
+    /// Prepares a write of the server itself. The server closes a session only if the session has expired.
     pub fn prepare_internal(
         &mut self,
         tree: &Tree,
@@ -213,7 +226,8 @@ impl Pending {
             wall_ms,
             new_session,
         };
-        self.prepare(tree, &request)
+        let author = if *op == Update::CloseSession { Author::Expiry } else { Author::Server };
+        self.prepare_as(self.records_authors.then_some(author), tree, &request)
     }
 
     /// Prepares changes by the server itself, which can also change the registry of tenants.
@@ -222,6 +236,7 @@ impl Pending {
         tree: &Tree,
         zxid: Zxid,
         wall_ms: i64,
+        author: Author,
         kind: RequestKind,
         prepare: impl FnOnce(&mut Preparation<'_>) -> Result<(), Error>,
     ) -> Prepared {
@@ -240,9 +255,7 @@ impl Pending {
         let decision = prepare(&mut preparation).map(|()| preparation.into_decision(kind));
         let response = match decision {
             Ok(Decision::Body(body)) => {
-                let txn = Txn { time_ms, session: SessionId::NONE, request: None, route: Route::default(), body };
-                self.add_in_flight(zxid, &txn);
-                return Prepared::Txn(txn);
+                return self.add_own_txn(zxid, time_ms, author, body);
             }
             Ok(Decision::Answer(response)) => response,
             Err(error) => Err(error),
@@ -253,8 +266,13 @@ impl Pending {
 
     /// Prepares the txn that gives the timeline its id.
     pub fn prepare_timeline_id(&mut self, tree: &Tree, id: TimelineId, zxid: Zxid, wall_ms: i64) -> Prepared {
-        let (time_ms, body) = (self.time_ms(tree, wall_ms), TxnBody::SetTimelineId(id));
-        let txn = Txn { time_ms, session: SessionId::NONE, request: None, route: Route::default(), body };
+        self.add_own_txn(zxid, self.time_ms(tree, wall_ms), Author::Server, TxnBody::SetTimelineId(id))
+    }
+
+    /// Makes a txn pending for whose reply no client waits.
+    fn add_own_txn(&mut self, zxid: Zxid, time_ms: i64, author: Author, body: TxnBody) -> Prepared {
+        let author = self.records_authors.then_some(author);
+        let txn = Txn { time_ms, session: SessionId::NONE, request: None, route: Route::default(), author, body };
         self.add_in_flight(zxid, &txn);
         Prepared::Txn(txn)
     }
@@ -309,7 +327,12 @@ impl Pending {
         are_empty && (self.restore_step, self.limits_change, self.tenant_cleanup) == (None, None, None)
     }
 
-    fn try_prepare(&mut self, tree: &Tree, request: &PrepareRequest<'_>) -> Result<Prepared, Error> {
+    fn try_prepare(
+        &mut self,
+        author: Option<Author>,
+        tree: &Tree,
+        request: &PrepareRequest<'_>,
+    ) -> Result<Prepared, Error> {
         if let Update::Write(op) = request.op {
             preparation::check_arguments(op, &self.policy.limits)?;
         }
@@ -338,7 +361,9 @@ impl Pending {
                 return Err(error);
             }
         };
-        let txn = Txn { time_ms, session: request.session, request: fingerprint, route: request.route, body };
+        // The servers only copy a followed txn, and ZooKeeper does not tell who has made it.
+        let author = if matches!(body, TxnBody::Takeover(TakeoverStep::Follow(_))) { None } else { author };
+        let txn = Txn { time_ms, session: request.session, request: fingerprint, route: request.route, author, body };
         // ZooKeeper has applied its own limits to the txns that it has committed.
         let is_followed = matches!(txn.body, TxnBody::Takeover(_));
         let (bytes, max) =

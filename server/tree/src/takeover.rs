@@ -143,7 +143,7 @@ impl Tree {
             (FollowedOp::SetAcl { acl, aversion, .. }, Some(id))
                 if *aversion == znode::next_version(self.slab[id].aversion) =>
             {
-                self.set_acl(path, acl, *aversion);
+                self.set_acl(context, path, acl, *aversion);
                 Ok(None)
             }
             _ => Err(Misfit),

@@ -64,7 +64,7 @@ pub enum Code {
     Unavailable = 19,
     /// The deadline passed. [`Error::maybe_applied`] reports whether a write may have been applied.
     DeadlineExceeded = 20,
-    /// The watch history does not reach back to the requested zxid.
+    /// The history does not reach back to the requested zxid or time.
     Compacted = 21,
     /// The client read its watch events too slowly. It can resume from the last event that it received.
     Lagged = 22,

@@ -3,7 +3,7 @@
 use alloc::string::String;
 use bytes::Bytes;
 
-use crate::{Acl, Stat, Zxid};
+use crate::{Acl, NodeKind, Stat, Zxid};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
@@ -35,6 +35,50 @@ pub struct Change {
     /// ACL of the znode's parent. Decides which clients may learn that a child was created or deleted. Not used for
     /// [`ChangeKind::DataChanged`].
     pub parent_acl: Acl,
+    /// `None` for changes read from the log, which does not record it.
+    pub before_image: Option<BeforeImage>,
+}
+
+/// What it takes to roll a change back, besides its previous data.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BeforeImage {
+    /// No change alters the kind of a znode, but a deletion loses it.
+    pub kind: NodeKind,
+    pub overwritten: OverwrittenStat,
+}
+
+/// The fields of a stat that a change has overwritten, with their earlier values.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OverwrittenStat {
+    /// By a change of the data.
+    OfZnode { mzxid: Zxid, mtime_ms: i64, version: i32 },
+    /// By a creation or a deletion.
+    OfParent { pzxid: Zxid, cversion: i32, num_children: u32 },
+}
+
+impl OverwrittenStat {
+    /// Takes the znode's stat before a change of its data.
+    #[must_use]
+    pub fn of_znode(Stat { mzxid, mtime_ms, version, .. }: Stat) -> OverwrittenStat {
+        OverwrittenStat::OfZnode { mzxid, mtime_ms, version }
+    }
+
+    /// Takes the parent's stat before a creation or a deletion.
+    #[must_use]
+    pub fn of_parent(Stat { pzxid, cversion, num_children, .. }: Stat) -> OverwrittenStat {
+        OverwrittenStat::OfParent { pzxid, cversion, num_children }
+    }
+
+    /// Returns `stat` with the earlier values.
+    #[must_use]
+    pub fn restore(self, stat: Stat) -> Stat {
+        match self {
+            OverwrittenStat::OfZnode { mzxid, mtime_ms, version } => Stat { mzxid, mtime_ms, version, ..stat },
+            OverwrittenStat::OfParent { pzxid, cversion, num_children } => {
+                Stat { pzxid, cversion, num_children, ..stat }
+            }
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,4 +102,7 @@ pub struct AclChange {
     pub path: String,
     pub before: Acl,
     pub after: Acl,
+    pub aversion_before: i32,
+    /// Number of the txn's [`Change`]s that come before it.
+    pub index: u32,
 }

@@ -89,6 +89,9 @@ impl Features {
     /// A txn may create a copy: see [`crate::SubtreeEntry::FOR_COPIES`].
     pub const COPIES: Features = Features(1 << 24);
 
+    /// A txn may name its [`crate::Author`].
+    pub const AUTHORS: Features = Features(1 << 25);
+
     pub const ALL: Features = Features(
         Features::MEMBER_LISTS.0
             | Features::TIMES_STEP_BACK.0
@@ -112,6 +115,7 @@ impl Features {
             | Features::POLLS.0
             | Features::DOUBTS.0
             | Features::COPIES.0
+            | Features::AUTHORS.0
             | Features::SNAPSHOT_PRESSURE.0
             | Features::LOG_LOANS.0,
     );

@@ -14,6 +14,7 @@ extern crate alloc;
 extern crate std;
 
 pub mod acl;
+pub mod author;
 pub mod code;
 pub mod codec;
 pub mod contender;
@@ -51,9 +52,10 @@ pub mod zookeeper;
 pub mod zxid;
 
 pub use acl::{Acl, AclEntry, Caller, Identity, Perms, SubtreeEntry};
+pub use author::Author;
 pub use code::{Code, Error};
 pub use ensemble::{Ensemble, MemberState, MemberStatus};
-pub use event::{AclChange, Change, ChangeKind, Event};
+pub use event::{AclChange, BeforeImage, Change, ChangeKind, Event, OverwrittenStat};
 pub use explanation::{ExplanationQuery, Permit, Verdict};
 pub use features::Features;
 pub use frame::{Frame, FrameKind};
@@ -66,7 +68,9 @@ pub use memory::HeapBytes;
 pub use mode::{CreateMode, NodeKind};
 pub use names::Names;
 pub use path::Path;
-pub use reply::{Child, HistoryPage, Reply, Response, Role, SessionSummary, Status, TreeNode, WatchSummary};
+pub use reply::{
+    Child, HistoryPage, ListedChange, Reply, Response, Role, SessionSummary, Status, TreeNode, WatchSummary,
+};
 pub use request::{
     Consistency, HistoryQuery, Inspection, LeaderOp, LocalOp, MultiRead, Op, Origin, Precondition, Proposal, ReadOp,
     Reconfigure, Request, RequestId, StreamTree, Update, WriteOp,
@@ -82,7 +86,7 @@ pub use tally::{Tallied, Tally};
 pub use tenant::{
     Tenant, TenantChange, TenantId, TenantLimits, TenantName, TenantOverhead, TenantQuery, TenantState, TenantUsage,
 };
-pub use time::Now;
+pub use time::{Now, PointInTime};
 pub use timeline::{Timeline, TimelineClaim, TimelineId};
 pub use txn::{Route, Txn, TxnBody, TxnOp};
 pub use watch::{

@@ -6,8 +6,8 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 
 use crate::{
-    Acl, AclEntry, Ensemble, Epoch, Error, Event, FailedJoins, FoundingId, Members, Names, NodeKind, OldMember, Perms,
-    RecoveredMember, ServerId, SessionId, SessionPage, Stat, TakeoverStatus, Tenant, Zxid,
+    Acl, AclEntry, Author, Ensemble, Epoch, Error, Event, FailedJoins, FoundingId, Members, Names, NodeKind, OldMember,
+    Perms, RecoveredMember, ServerId, SessionId, SessionPage, Stat, TakeoverStatus, Tenant, Zxid,
 };
 
 pub type Response = Result<Reply, Error>;
@@ -129,15 +129,26 @@ pub enum Reply {
 /// Changes of a znode or a subtree.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HistoryPage {
-    /// Newest first, with the data after and before each change.
-    pub changes: Vec<Event>,
-    /// The time of each change's txn.
-    pub times_ms: Vec<i64>,
+    /// Newest first.
+    pub changes: Vec<ListedChange>,
     pub recursive: bool,
     /// The history has all changes after this txn.
     pub since: Zxid,
     /// Where the next page begins; `None` for the last one.
     pub next_before: Option<(Zxid, u32)>,
+}
+
+/// A change in a [`HistoryPage`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListedChange {
+    /// With the data after and before the change.
+    pub event: Event,
+    /// The time of the txn.
+    pub time_ms: i64,
+    /// `None` if the txn names none.
+    pub author: Option<Author>,
+    /// `None` if the server has read the change from its log.
+    pub kind: Option<NodeKind>,
 }
 
 /// A session, as ZooKeeper's commands show it.

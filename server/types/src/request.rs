@@ -11,9 +11,9 @@ use bytes::Bytes;
 
 use crate::limits::PAGE_BYTES_MAX;
 use crate::{
-    AclEntry, Caller, CreateMode, ExplanationQuery, MembersChange, Path, Restore, Search, ServerId, SessionId,
-    SessionQuery, SessionSecret, SizeQuery, TakeoverRequest, TakeoverStep, TenantChange, TenantQuery, TimelineClaim,
-    WatchOp, Zxid,
+    AclEntry, Caller, CreateMode, ExplanationQuery, MembersChange, Path, PointInTime, Restore, Search, ServerId,
+    SessionId, SessionQuery, SessionSecret, SizeQuery, TakeoverRequest, TakeoverStep, TenantChange, TenantQuery,
+    TimelineClaim, WatchOp, Zxid,
 };
 
 /// A request as an API submits it to the replica. `O` is the type of the operation: [`Op`] in the API, and a more
@@ -519,6 +519,21 @@ pub struct StreamTree {
     /// Streams only the znodes that contain a text. They have data only if the text is in the data. The name of `path`
     /// itself is not searched.
     pub search: Option<Box<Search>>,
+    /// Streams the subtree as it was, instead of the present one.
+    pub at: Option<PointInTime>,
+}
+
+impl StreamTree {
+    /// How many levels are streamed below a znode of the subtree; `None` if the znode itself is too deep.
+    #[must_use]
+    pub fn levels_left(&self, path: &str) -> Option<u32> {
+        // Most requests have no maximum depth. Then no depths are computed.
+        if self.depth_max == u32::MAX {
+            return Some(u32::MAX);
+        }
+        let depth = crate::path::components(path).count() - self.path.components().count();
+        self.depth_max.checked_sub(depth as u32)
+    }
 }
 
 /// A request for a page of the changes of a znode or a subtree, newest first.

@@ -118,7 +118,11 @@ impl TenantName {
         match &mut reply {
             Reply::Created { path, .. } => self.leave_path(path),
             Reply::Ephemerals(paths) => paths.iter_mut().for_each(|path| self.leave_path(path)),
-            Reply::History(page) => page.changes.iter_mut().for_each(|change| self.leave_path(&mut change.path)),
+            Reply::History(page) => {
+                for change in &mut page.changes {
+                    self.leave_path(&mut change.event.path);
+                }
+            }
             Reply::Size(size) => {
                 for child in &mut size.biggest {
                     child.mostly_in.iter_mut().chain([&mut child.path]).for_each(|path| self.leave_path(path));

@@ -11,12 +11,14 @@ use smallvec::SmallVec;
 use crate::codec::{self, DecodeError, Reader};
 use crate::takeover::FollowedChange;
 use crate::{
-    Acl, Change, ChangeKind, NodeKind, OutboxId, RequestId, Restore, ServerId, SessionId, SessionSecret, Stat, Tag,
-    TakeoverStep, TenantId, TenantRestore, TimelineId, Zxid,
+    Acl, Author, Change, ChangeKind, NodeKind, OutboxId, RequestId, Restore, ServerId, SessionId, SessionSecret, Stat,
+    Tag, TakeoverStep, TenantId, TenantRestore, TimelineId, Zxid,
 };
 
 /// Version of the binary format.
 const FORMAT: u8 = 1;
+/// The same format with the author at its beginning. Only written once every member supports `Features::AUTHORS`.
+const FORMAT_WITH_AUTHOR: u8 = 2;
 
 // Kinds of a txn's body.
 const OPS: u8 = 1;
@@ -51,6 +53,8 @@ pub struct Txn {
     /// Set if the request has an id, so that the server recognizes a repetition.
     pub request: Option<RequestFingerprint>,
     pub route: Route,
+    /// `None` if the leader did not record authors, and for the txns of a followed ZooKeeper.
+    pub author: Option<Author>,
     pub body: TxnBody,
 }
 
@@ -192,7 +196,8 @@ impl Txn {
     #[must_use]
     pub fn encoded_len(&self) -> usize {
         let request = self.request.map_or(0, |_| 16 + 4 * 8);
-        1 + 8 + 8 + 1 + 8 + 8 + 1 + request + self.body.encoded_len()
+        let author = self.author.as_ref().map_or(0, Author::encoded_len);
+        1 + author + 8 + 8 + 1 + 8 + 8 + 1 + request + self.body.encoded_len()
     }
 
     #[must_use]
@@ -203,7 +208,13 @@ impl Txn {
     }
 
     pub fn encode_to(&self, out: &mut Vec<u8>) {
-        out.put_u8(FORMAT);
+        match &self.author {
+            None => out.put_u8(FORMAT),
+            Some(author) => {
+                out.put_u8(FORMAT_WITH_AUTHOR);
+                author.encode(out);
+            }
+        }
         out.put_i64_le(self.time_ms);
         out.put_u64_le(self.session.0);
         out.put_u8(self.route.server.0);
@@ -226,10 +237,12 @@ impl Txn {
     /// Decodes the payload of a record. The data of znodes shares the memory of `payload`.
     pub fn decode(payload: Bytes) -> Result<Txn, DecodeError> {
         let mut reader = Reader::new(payload);
-        if reader.u8()? != FORMAT {
-            return Err(DecodeError::Invalid("txn format"));
-        }
         let txn = Txn {
+            author: match reader.u8()? {
+                FORMAT => None,
+                FORMAT_WITH_AUTHOR => Some(Author::decode(&mut reader)?),
+                _ => return Err(DecodeError::Invalid("txn format")),
+            },
             time_ms: reader.i64()?,
             session: SessionId(reader.u64()?),
             route: Route { server: ServerId(reader.u8()?), outbox: OutboxId(reader.u64()?), tag: Tag(reader.u64()?) },
@@ -258,7 +271,7 @@ impl Txn {
         matches!(self.body, TxnBody::Restore(Restore::Finish { .. }))
     }
 
-    /// The changes for watch events, without previous data. `None` if the txn replaces the whole state, does not
+    /// The changes for watch events, without what they have overwritten. `None` if the txn replaces the whole state, does not
     /// list all deleted ephemerals (see [`TxnBody::CloseSession`]), or is ZooKeeper's, which lists no stats.
     #[must_use]
     pub fn changes(&self, zxid: Zxid) -> Option<Vec<Change>> {
@@ -292,6 +305,7 @@ impl Txn {
                         previous_data: None,
                         acl: node.acl.clone(),
                         parent_acl: node.parent_acl.clone(),
+                        before_image: None,
                     });
                 }
             }
@@ -313,7 +327,7 @@ impl TxnOp {
             TxnOp::SetAcl { .. } | TxnOp::Check => return None,
         };
         let (path, acl, parent_acl) = (path.clone(), acl.clone(), parent_acl.clone());
-        Some(Change { kind, zxid, index, path, stat, data, previous_data: None, acl, parent_acl })
+        Some(Change { kind, zxid, index, path, stat, data, previous_data: None, acl, parent_acl, before_image: None })
     }
 
     /// Length of the operation in an encoded txn.

@@ -130,6 +130,8 @@ impl World {
             check_pause_ms: swarm.check_pause_ms,
             repairs,
             history_bytes: swarm.history_bytes,
+            // The servers differ in this setting, so each new leader may change the format of txns.
+            record_authors: (swarm.hash_salt >> id.0) & 1 == 1,
             snapshot_records: swarm.snapshot_records,
             counter_soft_max: swarm.counter_soft_max,
             timing: swarm.timing,

@@ -15,6 +15,7 @@
 //! | ClientZxid, SyncFresh, RealTime | the clients themselves, at every reply |
 //! | LifetimeTruth, TxnTimes | `lifetimes`; `quiescence` checks that znodes are deleted after their lifetime |
 //! | WatchOrder, WatchAccess | `watching` |
+//! | PastTree | `past_trees`, at the end |
 //! | ErrorTruth | the clients themselves and `shared_znodes`, at every reply |
 //! | AckedWrites | `writes`, at the end |
 //! | Linearizable | `shared_znodes`, by a checker that ignores zxids; it also checks errors |
@@ -46,6 +47,7 @@ pub(crate) mod alarms;
 pub(crate) mod history;
 pub(crate) mod lifetimes;
 pub(crate) mod order;
+pub(crate) mod past_trees;
 pub(crate) mod promises;
 pub(crate) mod reads;
 pub(crate) mod replies;

@@ -12,6 +12,7 @@ use quorate_types::{LeaderOp, MemberRole, MembersChange, Op, Reconfigure, Reply,
 use super::administrator::new_member;
 use super::driver::member_lines;
 use super::invariants::lifetimes::DIRECTORY;
+use super::invariants::past_trees::PastTrees;
 use super::invariants::shared_znodes::SharedZnodes;
 use super::invariants::writes::data;
 use super::invariants::{alarms, tenants};
@@ -126,7 +127,8 @@ impl World {
         self.wait_for("events on all watches", LIMIT_MS, |world| {
             world.clients.iter().all(|client| client.watch.is_at(last))
         });
-        self.check_final_state();
+        let mut past_trees = PastTrees::default();
+        self.check_final_state(&mut past_trees);
         self.wait_for("the end of all requests that wait in a replica", LIMIT_MS, |world| {
             world
                 .servers
@@ -134,6 +136,7 @@ impl World {
                 .flat_map(|server| &server.process)
                 .all(|process| process.replica.workload().has_answered_all())
         });
+        self.check_past_trees(&past_trees);
     }
 
     /// Requires correct times of all later txns, unless a member has stopped forever. If txn times are ahead, a leader
@@ -377,10 +380,10 @@ impl World {
         self.advance_until(PROBES_MS, |world| world.checker.writes.acknowledged >= before + clients as u64)
     }
 
-    fn check_final_state(&mut self) {
+    fn check_final_state(&mut self, past_trees: &mut PastTrees) {
         let Some(leader) = self.leader() else { panic!("Liveness: no leader") };
         let last = self.checker.history.last();
-        let replayed = self.checker.history.replay(&self.checker.restores);
+        let replayed = self.checker.history.replay(&self.checker.restores, past_trees);
         let (changes, flips) = (self.checker.history.changes(), self.checker.history.access_flips());
         let restored = self.checker.restores.last(last);
         for server in &self.servers {
@@ -410,6 +413,16 @@ impl World {
         let checked = std::mem::take::<SharedZnodes>(&mut self.checker.shared_znodes).check(tree);
         if checked > 0 {
             self.count("runs checked for linearizability");
+        }
+    }
+
+    fn check_past_trees(&mut self, past_trees: &PastTrees) {
+        for id in self.running_ids() {
+            let now = self.now_of(id);
+            let process = self.servers[id.0].process.as_mut().expect("the server runs");
+            if past_trees.check(&mut process.replica, now) > 0 {
+                self.count("trees of the past");
+            }
         }
     }
 }

@@ -116,7 +116,7 @@ impl Client {
                 let (path, with_data, depth_max) = (self.draw_path(rng), rng.coin(), pick(&[1, u32::MAX], rng));
                 let text = pick(&[None, None, Some("a"), Some("shop")], rng);
                 let search = text.map(|text| Box::new(Search::new(text, SearchTarget::Both, false)));
-                LocalOp::StreamTree(StreamTree { path, with_data, depth_max, search }).into()
+                LocalOp::StreamTree(StreamTree { path, with_data, depth_max, search, at: None }).into()
             }
             88..92 => draw_session_op(rng),
             92 => LocalOp::Tenants(TenantQuery::Own).into(),

@@ -322,6 +322,9 @@ fn compare_responses(actual: &Response, expected: &Response) -> Result<(), Strin
 /// Compares the changes of one txn in order. If all are deletions (of a tree, or of a session's ephemerals), any order
 /// with children before their parents is accepted.
 fn compare_changes(actual: &[Change], expected: &[Change]) -> Result<(), String> {
+    // Clients see before images only in the trees of the past, which the invariant `PastTree` checks.
+    let actual: &[Change] =
+        &Vec::from_iter(actual.iter().map(|change| Change { before_image: None, ..change.clone() }));
     for (index, change) in actual.iter().enumerate() {
         if change.index != index as u32 {
             return Err(format!("change {index} has the index {}: {actual:?}", change.index));

@@ -135,7 +135,7 @@ impl TreeUnderTest {
 fn compare_with_rebuilt(zxid: Zxid, txn: &Txn, reported: &[Change]) -> Result<(), String> {
     let Some(rebuilt) = txn.changes(zxid) else { return Ok(()) };
     let reported: Vec<Change> =
-        reported.iter().map(|change| Change { previous_data: None, ..change.clone() }).collect();
+        reported.iter().map(|change| Change { previous_data: None, before_image: None, ..change.clone() }).collect();
     if rebuilt == reported {
         Ok(())
     } else {

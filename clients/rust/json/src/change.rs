@@ -3,11 +3,11 @@
 use std::borrow::Cow;
 
 use bytes::Bytes;
-use quorate_client::History;
+use quorate_client::{History, ZnodeKind};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::{Encoding, Hex, StatDocument, Timestamp};
+use crate::{AuthorDocument, Encoding, Hex, StatDocument, Timestamp};
 
 /// A past change of a znode.
 #[derive(Serialize, ToSchema)]
@@ -29,6 +29,15 @@ pub struct ChangeDocument<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = String, required = false, format = DateTime, example = "2026-11-21T09:10:02.007Z")]
     time: Option<Timestamp>,
+    /// Who has made the txn. Null if the servers did not record that: see their setting `record_authors`. Servers up to
+    /// 0.1.5 leave it out.
+    #[schema(required = false)]
+    author: Option<AuthorDocument>,
+    /// The kind of the znode: `persistent`, `ephemeral`, `container` or `ttl`. Missing if the server has read the change
+    /// from its log at its start. Servers up to 0.1.5 leave it out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = String, required = false, example = "persistent")]
+    mode: Option<&'static str>,
     /// The metadata after the change; for a deletion, the last one.
     stat: StatDocument,
     /// The data after the change, in the given `encoding`; null for null data and for a deletion.
@@ -66,10 +75,21 @@ impl<'a> ChangeDocument<'a> {
         at: usize,
         data_text: impl Fn(Option<&'a Bytes>) -> (Option<Cow<'a, str>>, Encoding),
     ) -> ChangeDocument<'a> {
-        let (change, time) = (&page.changes[at], page.times_ms.get(at).copied().map(Timestamp));
+        let change = &page.changes[at];
         let (data, encoding) = data_text(change.data.as_ref());
         let previous = change.previous_data.as_ref().map(|previous| PreviousDocument::new(data_text(Some(previous))));
-        let (r#type, zxid, stat) = (change.kind.as_str(), Hex(change.zxid), StatDocument::from(&change.stat));
-        ChangeDocument { r#type, path: &change.path, zxid, index: change.index, time, stat, data, encoding, previous }
+        ChangeDocument {
+            r#type: change.kind.as_str(),
+            path: &change.path,
+            zxid: Hex(change.zxid),
+            index: change.index,
+            time: page.times_ms.get(at).copied().map(Timestamp),
+            author: page.authors.get(at).and_then(Option::as_ref).map(AuthorDocument::from),
+            mode: page.kinds.get(at).copied().flatten().map(ZnodeKind::as_str),
+            stat: StatDocument::from(&change.stat),
+            data,
+            encoding,
+            previous,
+        }
     }
 }

@@ -5,6 +5,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 pub mod acl;
+mod author;
 mod change;
 mod data;
 mod hex;
@@ -24,6 +25,7 @@ mod time;
 mod who_am_i;
 pub mod words;
 
+pub use self::author::AuthorDocument;
 pub use self::change::{ChangeDocument, PreviousDocument};
 pub use self::data::{Encoding, ZnodeDocument, data_text};
 pub use self::hex::Hex;

@@ -52,7 +52,7 @@ pub enum Reason {
     Unavailable,
     /// The deadline passed on the server or in the gRPC library.
     DeadlineExceeded,
-    /// The watch history no longer includes the requested start.
+    /// The history does not reach back to the start of a watch, or to a tree of the past.
     Compacted,
     /// The client read the events of a watch, or a streamed tree, too slowly.
     Lagged,

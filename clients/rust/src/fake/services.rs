@@ -424,7 +424,8 @@ impl ZnodeService for FakeServer {
             let nodes: Vec<_> = state.znodes.iter().map(node).collect();
             (state.header(self.server_id), state.zxid, nodes)
         };
-        let message = move |node| Ok(v1::StreamTreeResponse { header: Some(header), zxid, nodes: vec![node] });
+        let message =
+            move |node| Ok(v1::StreamTreeResponse { header: Some(header), zxid, nodes: vec![node], at: None });
         Ok(Response::new(stream::iter(nodes.into_iter().map(message)).boxed()))
     }
 

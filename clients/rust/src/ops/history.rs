@@ -9,7 +9,7 @@ use super::rpc::{Reply, Rpc, RpcOperation};
 use crate::connection::authorized_channel::AuthorizedChannel;
 use crate::connection::streaming;
 use crate::transport::operation::raise_min_zxid;
-use crate::{CallOptions, Client, Event};
+use crate::{Author, CallOptions, Client, Event, ZnodeKind};
 
 impl Client {
     /// Lists a page of the changes of a znode, newest first. The znode need not exist. Servers keep the changes from
@@ -74,6 +74,12 @@ pub struct History {
     pub changes: Vec<Event>,
     /// For each change, the time of its txn in milliseconds since the Unix epoch. Servers up to 0.1.4 send none.
     pub times_ms: Vec<i64>,
+    /// For each change, who has made its txn; `None` unless the servers had the setting `record_authors`. Servers up to
+    /// 0.1.5 send none.
+    pub authors: Vec<Option<Author>>,
+    /// For each change, the kind of its znode; `None` if the server has read the change from its log at its start.
+    /// Servers up to 0.1.5 send none.
+    pub kinds: Vec<Option<ZnodeKind>>,
     /// The server has all changes after this txn.
     pub since: u64,
     /// Where the next page begins; `None` for the last one.
@@ -96,9 +102,15 @@ impl RpcOperation for ListChanges {
             return Err(Status::unimplemented("this server cannot list the changes of a subtree: update the servers"));
         }
         let event = |event: v1::Event| v1::Event { path: client.root.to_client(event.path), ..event }.into();
-        let changes = response.changes.into_iter().map(event).collect();
-        let v1::ListChangesResponse { header, times_ms, since_zxid, next_before_zxid, next_before_index, .. } =
-            response;
-        Ok((header, History { changes, times_ms, since: since_zxid, next_before: next_before_zxid, next_before_index }))
+        let history = History {
+            changes: response.changes.into_iter().map(event).collect(),
+            times_ms: response.times_ms,
+            authors: response.authors.into_iter().map(Author::from_wire).collect(),
+            kinds: response.modes.into_iter().map(ZnodeKind::from_wire).collect(),
+            since: response.since_zxid,
+            next_before: response.next_before_zxid,
+            next_before_index: response.next_before_index,
+        };
+        Ok((response.header, history))
     }
 }

@@ -62,6 +62,11 @@ impl<B: Batch> Streamed<B> {
         Ok(Streamed { items: last.take_items().into(), client, connection, stream, last, has_ended: false })
     }
 
+    /// Whether an item has arrived that was not returned yet.
+    pub(super) fn has_items(&self) -> bool {
+        !self.items.is_empty()
+    }
+
     pub(super) fn poll_next(&mut self, context: &mut Context<'_>) -> Poll<Option<Result<B::Item, Error>>> {
         while self.items.is_empty() && !self.has_ended {
             match ready!(self.stream.get_mut().poll_message::<B>(context)).transpose() {

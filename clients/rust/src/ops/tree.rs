@@ -3,13 +3,13 @@
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
-use futures_util::Stream;
 use futures_util::future::BoxFuture;
+use futures_util::{Stream, TryStreamExt as _};
 use quorate_proto::v1;
 
 use super::streamed::{Batch, Streamed};
 use crate::reply::TreeNode;
-use crate::{CallOptions, Client, Error};
+use crate::{CallOptions, Client, Error, Reason};
 
 impl Client {
     /// Streams a znode and its descendants, parents first, as of one zxid. Writes continue meanwhile.
@@ -18,19 +18,30 @@ impl Client {
     }
 }
 
+/// A state of the past. See [`StreamTree::at`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PointInTime {
+    /// The state with all txns up to and including this zxid.
+    Zxid(u64),
+    /// The state after the last txn whose time on the leader's clock is not later than this, in milliseconds since the
+    /// Unix epoch.
+    TimeMs(i64),
+}
+
 /// Builder of a [`Tree`]. Awaiting the builder starts the stream. See [`Client::stream_tree`].
 #[must_use = "a tree is streamed when this is awaited"]
 #[derive(Clone, Debug)]
 pub struct StreamTree {
     client: Client,
     request: v1::StreamTreeRequest,
+    at: Option<PointInTime>,
     options: CallOptions,
 }
 
 impl StreamTree {
     fn new(client: &Client, path: String) -> StreamTree {
         let request = v1::StreamTreeRequest { path, ..Default::default() };
-        StreamTree { client: client.clone(), request, options: CallOptions::default() }
+        StreamTree { client: client.clone(), request, at: None, options: CallOptions::default() }
     }
 
     /// Includes the data of each znode.
@@ -57,6 +68,21 @@ impl StreamTree {
         self
     }
 
+    /// Streams the tree as it was, with the znodes that the caller could read then and may read now. The call fails
+    /// with [`Reason::Compacted`] if the server's history does not reach back that far, and with
+    /// [`Reason::Unimplemented`] at a server up to 0.1.5.
+    /// ```no_run
+    /// # use quorate_client::PointInTime;
+    /// # async fn example(client: quorate_client::Client, mistake: u64) -> Result<(), quorate_client::Error> {
+    /// let before = client.stream_tree("/config").with_data().at(PointInTime::Zxid(mistake - 1)).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn at(mut self, point: PointInTime) -> Self {
+        self.at = Some(point);
+        self
+    }
+
     /// Sets all options. The time limit applies until the first znode arrives.
     pub fn options(mut self, options: CallOptions) -> Self {
         self.options = options;
@@ -69,9 +95,36 @@ impl StreamTree {
     /// See [`Error`].
     pub async fn send(mut self) -> Result<Tree, Error> {
         self.request.path = self.client.root.to_server(self.request.path);
-        let request = |options| v1::StreamTreeRequest { options, ..self.request.clone() };
-        Streamed::open(self.client, &self.options, "/quorate.v1.ZnodeService/StreamTree", request).await.map(Tree)
+        let at = self.at.map(|point| match point {
+            PointInTime::Zxid(zxid) => v1::stream_tree_request::At::AtZxid(zxid),
+            PointInTime::TimeMs(time_ms) => v1::stream_tree_request::At::AtTimeMs(time_ms),
+        });
+        let request = |options| v1::StreamTreeRequest { at, options, ..self.request.clone() };
+        let path = "/quorate.v1.ZnodeService/StreamTree";
+        let opened = Streamed::open(self.client, &self.options, path, request).await.map(Tree);
+        match self.at {
+            Some(point) => confirmed(point, opened).await,
+            None => opened,
+        }
     }
+}
+
+/// Checks that the server has answered for `point`. An older server ignores it, and answers for the present.
+async fn confirmed(point: PointInTime, opened: Result<Tree, Error>) -> Result<Tree, Error> {
+    let unconfirmed = || Error::new(Reason::Unimplemented, "this server cannot read the past: update the servers");
+    let mut tree = match opened {
+        Err(error) if error.reason() == Reason::NoNode => return Err(unconfirmed()),
+        opened => opened?,
+    };
+    if tree.point() != Some(point) {
+        return Err(unconfirmed());
+    }
+    if tree.0.has_items() {
+        return Ok(tree);
+    }
+    // The root did not exist then. The error that says so follows the confirmation.
+    tree.try_next().await?;
+    Err(Error::new(Reason::Protocol, "the server has sent a tree without its root"))
 }
 
 impl IntoFuture for StreamTree {
@@ -95,6 +148,14 @@ impl Tree {
     #[must_use]
     pub fn zxid(&self) -> u64 {
         self.0.last.zxid
+    }
+
+    /// The point in the past that the server has confirmed.
+    fn point(&self) -> Option<PointInTime> {
+        Some(match self.0.last.at? {
+            v1::stream_tree_response::At::AtZxid(zxid) => PointInTime::Zxid(zxid),
+            v1::stream_tree_response::At::AtTimeMs(time_ms) => PointInTime::TimeMs(time_ms),
+        })
     }
 }
 

@@ -1,4 +1,4 @@
-//! `CreateMode`: the kind of a new znode.
+//! `CreateMode`: the kind of a new znode. `ZnodeKind`: that of a znode in the history.
 
 use std::time::Duration;
 
@@ -72,6 +72,44 @@ impl CreateMode {
             v1::CreateMode::Container => CreateMode::Container,
             v1::CreateMode::Ttl => CreateMode::Ttl(Duration::from_millis(ttl_ms)),
             v1::CreateMode::TtlSequential => CreateMode::TtlSequential(Duration::from_millis(ttl_ms)),
+        }
+    }
+}
+
+/// Kind of a znode in the history: a [`CreateMode`] without the digits and the time to live.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ZnodeKind {
+    /// See [`CreateMode::Persistent`].
+    Persistent,
+    /// See [`CreateMode::Ephemeral`].
+    Ephemeral,
+    /// See [`CreateMode::Container`].
+    Container,
+    /// See [`CreateMode::Ttl`].
+    Ttl,
+}
+
+impl ZnodeKind {
+    /// Name of the variant, in lower case.
+    #[must_use]
+    pub fn as_str(self) -> &'static str {
+        match self {
+            ZnodeKind::Persistent => "persistent",
+            ZnodeKind::Ephemeral => "ephemeral",
+            ZnodeKind::Container => "container",
+            ZnodeKind::Ttl => "ttl",
+        }
+    }
+
+    /// `None` if the server does not know the kind.
+    pub(crate) fn from_wire(mode: i32) -> Option<ZnodeKind> {
+        match v1::CreateMode::try_from(mode).ok()? {
+            v1::CreateMode::Unspecified => None,
+            v1::CreateMode::Persistent | v1::CreateMode::PersistentSequential => Some(ZnodeKind::Persistent),
+            v1::CreateMode::Ephemeral | v1::CreateMode::EphemeralSequential => Some(ZnodeKind::Ephemeral),
+            v1::CreateMode::Container => Some(ZnodeKind::Container),
+            v1::CreateMode::Ttl | v1::CreateMode::TtlSequential => Some(ZnodeKind::Ttl),
         }
     }
 }

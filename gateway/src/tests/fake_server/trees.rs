@@ -17,7 +17,7 @@ fn stat(data: &[u8]) -> Option<v1::Stat> {
 }
 
 fn part(nodes: Vec<v1::TreeNode>) -> Result<v1::StreamTreeResponse, Status> {
-    Ok(v1::StreamTreeResponse { header: header(), zxid: ZXID, nodes })
+    Ok(v1::StreamTreeResponse { header: header(), zxid: ZXID, nodes, at: None })
 }
 
 /// The response to calls that the tests get only on `SessionService.Channel`.

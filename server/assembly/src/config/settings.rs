@@ -247,6 +247,11 @@ pub struct Settings {
     #[arg(long, env = "QUORATE_HISTORY_BYTES", value_name = "SIZE")]
     pub history_bytes: Option<Size>,
 
+    /// Record who has made each txn; set the same value on all servers. Releases up to 0.1.5 cannot read such a log
+    /// [default: false]
+    #[arg(long, env = "QUORATE_RECORD_AUTHORS", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
+    pub record_authors: Option<bool>,
+
     /// Refuse writes above hard quotas; set the same value on all servers [default: true]
     #[arg(long, env = "QUORATE_ENFORCE_QUOTAS", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
     pub enforce_quotas: Option<bool>,
@@ -365,6 +370,7 @@ impl Settings {
             process_memory_limit: self.process_memory_limit.or(other.process_memory_limit),
             memory_limit: self.memory_limit.or(other.memory_limit),
             history_bytes: self.history_bytes.or(other.history_bytes),
+            record_authors: self.record_authors.or(other.record_authors),
             enforce_quotas: self.enforce_quotas.or(other.enforce_quotas),
             snapshot_records: self.snapshot_records.or(other.snapshot_records),
             snapshot_bytes: self.snapshot_bytes.or(other.snapshot_bytes),

@@ -2,7 +2,7 @@
 
 use quorate_proto::v1;
 use quorate_types::limits::{BIGGEST_CHILDREN_MAX, CHILDREN_PAGE_MAX, HISTORY_PAGE_MAX, SEARCH_TEXT_BYTES_MAX};
-use quorate_types::{HistoryQuery, LocalOp, ReadOp, Search, SearchTarget, SizeQuery, StreamTree, Zxid};
+use quorate_types::{HistoryQuery, LocalOp, PointInTime, ReadOp, Search, SearchTarget, SizeQuery, StreamTree, Zxid};
 
 use super::{ParsedRequest, Refusal, convert_operations, parse_path, reject_options};
 
@@ -50,8 +50,13 @@ pub(crate) fn sync(request: v1::SyncRequest) -> Result<ParsedRequest, Refusal> {
 
 pub(crate) fn stream_tree(request: v1::StreamTreeRequest) -> Result<ParsedRequest, Refusal> {
     // The replica always returns the ACLs. `TreeStream` omits them from the response unless `with_acl` is set.
-    let v1::StreamTreeRequest { path, with_data, with_acl: _, for_copy: _, depth_max, options } = request;
-    let op = StreamTree { path: parse_path(path)?, with_data, depth_max: depth_max.unwrap_or(u32::MAX), search: None };
+    let v1::StreamTreeRequest { path, with_data, with_acl: _, for_copy: _, depth_max, at, options } = request;
+    let at = at.map(|at| match at {
+        v1::stream_tree_request::At::AtZxid(zxid) => PointInTime::Zxid(Zxid(zxid)),
+        v1::stream_tree_request::At::AtTimeMs(time_ms) => PointInTime::TimeMs(time_ms),
+    });
+    let depth_max = depth_max.unwrap_or(u32::MAX);
+    let op = StreamTree { path: parse_path(path)?, with_data, depth_max, search: None, at };
     Ok(ParsedRequest::new(LocalOp::StreamTree(op), options))
 }
 
@@ -73,6 +78,7 @@ pub(crate) fn search(request: v1::SearchRequest) -> Result<(ParsedRequest, Searc
         with_data: true,
         depth_max: u32::MAX,
         search: Some(search.clone().into()),
+        at: None,
     };
     Ok((ParsedRequest::new(LocalOp::StreamTree(op), options), search))
 }

@@ -1,4 +1,5 @@
-//! The changes of ACLs within the window of the history, for watches that resume.
+//! The changes of ACLs within the window of the history, for watches that resume. The segments have each of them,
+//! but are too many to search for each watch.
 //!
 //! Invariant: no change is forgotten. To stay small, the log becomes less exact instead, so that a watch may start again
 //! although its caller was not affected.
@@ -29,9 +30,9 @@ pub(crate) struct LoggedAcl {
 }
 
 impl ChangeHistory {
-    pub(crate) fn add_acl_changes(&mut self, zxid: Zxid, changes: &[AclChange]) {
+    pub(super) fn add_acl_changes(&mut self, zxid: Zxid, changes: &[AclChange]) {
         let is_public = |acl| acl::permits(acl, &Caller::anonymous(), Perms::READ);
-        for change @ AclChange { path, before, after } in changes {
+        for change @ AclChange { path, before, after, .. } in changes {
             if before == after || is_public(before) && is_public(after) {
                 continue;
             }
@@ -80,5 +81,5 @@ impl ChangeHistory {
 
 /// A change that affects each caller to whom ACLs apply.
 fn unknown_change(path: &str) -> AclChange {
-    AclChange { path: path.into(), before: Acl::OPEN, after: Acl::new(Vec::new()) }
+    AclChange { path: path.into(), before: Acl::OPEN, after: Acl::new(Vec::new()), aversion_before: 0, index: 0 }
 }

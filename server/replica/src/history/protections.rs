@@ -89,7 +89,14 @@ mod tests {
             let path = if number == 2 { "/tenants/bank/a".into() } else { format!("/teams/{number}") };
             let op = TxnOp::SetAcl { path, acl, stat: Stat::default() };
             let body = TxnBody::Ops { kind: RequestKind::Single, ops: [op].into() };
-            let txn = Txn { time_ms: 0, session: SessionId::NONE, request: None, route: Route::default(), body };
+            let txn = Txn {
+                time_ms: 0,
+                session: SessionId::NONE,
+                request: None,
+                route: Route::default(),
+                author: None,
+                body,
+            };
             history.add_protections(Zxid(number), &txn);
         }
         let start = |path| history.start_for(path, &Caller::anonymous(), &tree).0;

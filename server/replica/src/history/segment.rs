@@ -1,21 +1,27 @@
 //! `Segment`: the changes of consecutive txns, packed together.
 //!
 //! ```text
-//! txns     zxid, time, end of its changes            index from txns to changes
+//! txns     zxid, time, author, end of its changes    index from txns to changes
 //! changes  kind, end of its path, end of its body    fields for matching watches, readable without unpacking
 //! paths    text
-//! bodies   flags | ACLs | stat | previous data | data
+//! bodies   flags | ACLs | stat | before image | previous data | data
 //! ```
-//! A change of an ordinary znode takes about 55 bytes besides its path and data, and shares four allocations.
+//! A change of an ordinary znode takes about 60 bytes besides its path and data, and shares four allocations. Changes
+//! of ACLs are rare and have no events, so they stand in a list of their own.
 
+use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::mem::size_of;
 
 use bytes::Bytes;
-use quorate_types::{Acl, AclEntry, Change, ChangeKind, Event, SHARED_VALUE_BYTES, SessionId, Stat, Zxid};
+use quorate_types::{
+    Acl, AclChange, AclEntry, Author, BeforeImage, Change, ChangeKind, Event, SHARED_VALUE_BYTES, Stat, Zxid,
+};
 
+use super::packing::{DeltaBase, Unpacker, put_before_image, put_stat, put_varint};
 use super::quiet::ChangedSubtrees;
+use super::{PastState, TxnChanges};
 
 /// Estimated overhead of an allocation, in bytes.
 const ALLOCATION_BYTES: usize = 16;
@@ -26,6 +32,15 @@ const BLOB_HEADER_BYTES: usize = 48;
 /// Number of recent ACLs that a new one is compared with. Most znodes have one of a few ACLs.
 const ACLS_COMPARED: usize = 8;
 
+/// Number of recent authors that a new one is compared with.
+const AUTHORS_COMPARED: usize = 8;
+
+/// Number of the lists in a segment. Each is an allocation.
+const LISTS: usize = 8;
+
+/// The index that stands for no author in a [`TxnHeader`].
+const NO_AUTHOR: u32 = u32::MAX;
+
 /// Flags in the first byte of a body: which fields follow, and in which form.
 mod flags {
     pub(super) const DATA: u8 = 1;
@@ -34,6 +49,7 @@ mod flags {
     pub(super) const PREVIOUS_IS_BLOB: u8 = 8;
     pub(super) const ACL: u8 = 16;
     pub(super) const PARENT_ACL: u8 = 32;
+    pub(super) const BEFORE_IMAGE: u8 = 64;
 }
 
 /// Txns with their changes. Only the last segment of a history is incomplete.
@@ -50,7 +66,10 @@ pub(super) struct Segment {
     pub(super) acls: Vec<Acl>,
     /// Large data. Bodies refer to it by index.
     blobs: Vec<Bytes>,
-    /// Memory of the content of `acls` and `blobs`.
+    authors: Vec<Author>,
+    /// In the order of their txns.
+    acl_changes: Vec<StoredAclChange>,
+    /// Memory of the content of `acls`, `blobs`, `authors` and `acl_changes`.
     external_bytes: usize,
     /// Bytes of the blobs that are previous data.
     pub(super) overwritten_bytes: usize,
@@ -65,6 +84,19 @@ struct TxnHeader {
     time_ms: i64,
     /// Index after the txn's last change in [`Segment::changes`].
     changes_end: u32,
+    /// Index in [`Segment::authors`], or [`NO_AUTHOR`].
+    author: u32,
+}
+
+/// What it takes to roll back the change of an ACL.
+#[derive(Debug)]
+pub(crate) struct StoredAclChange {
+    zxid: Zxid,
+    /// See [`AclChange::index`].
+    index: u32,
+    pub(crate) path: Box<str>,
+    pub(crate) acl_before: Acl,
+    pub(crate) aversion_before: i32,
 }
 
 #[derive(Debug)]
@@ -90,13 +122,16 @@ impl Segment {
             bodies: Vec::with_capacity(capacity(|previous| previous.bodies.len())),
             acls: Vec::new(),
             blobs: Vec::new(),
+            authors: Vec::new(),
+            acl_changes: Vec::new(),
             external_bytes: 0,
             overwritten_bytes: 0,
             time_ms: 0,
         }
     }
 
-    pub(super) fn push(&mut self, zxid: Zxid, time_ms: i64, mut changes: Vec<Change>) {
+    pub(super) fn push(&mut self, txn: TxnChanges<'_>) {
+        let TxnChanges { zxid, time_ms, author, mut changes, acl_changes } = txn;
         if let (true, Some(change)) = (self.changes.is_empty(), changes.first()) {
             self.time_ms = change.stat.mtime_ms;
         }
@@ -105,12 +140,33 @@ impl Segment {
             assert!(is_next, "change {index} of {zxid:?} is marked as change {} of {:?}", change.index, change.zxid);
             self.push_change(change);
         }
-        self.txns.push(TxnHeader { zxid, time_ms, changes_end: self.changes.len() as u32 });
+        for change in acl_changes {
+            self.push_acl_change(zxid, change);
+        }
+        let author = author.map_or(NO_AUTHOR, |author| self.index_of_author(author));
+        self.txns.push(TxnHeader { zxid, time_ms, changes_end: self.changes.len() as u32, author });
+    }
+
+    fn push_acl_change(&mut self, zxid: Zxid, change: &AclChange) {
+        let &AclChange { ref path, ref before, after: _, aversion_before, index } = change;
+        let acl_before = self.index_of_acl(before).map_or(Acl::OPEN, |at| self.acls[at].clone());
+        self.external_bytes += ALLOCATION_BYTES + path.len();
+        self.acl_changes.push(StoredAclChange { zxid, index, path: path.as_str().into(), acl_before, aversion_before });
+    }
+
+    /// Adds the author unless a recent txn has the same.
+    fn index_of_author(&mut self, author: &Author) -> u32 {
+        let at = recent_position(&self.authors, AUTHORS_COMPARED, author).unwrap_or_else(|| {
+            self.external_bytes += author.identity().map_or(0, |identity| ALLOCATION_BYTES + identity.len());
+            self.authors.push(author.clone());
+            self.authors.len() - 1
+        });
+        at as u32
     }
 
     /// Moves large data out of the change, and copies the rest.
     fn push_change(&mut self, change: &mut Change) {
-        let Change { kind, zxid, index: _, path, stat, data, previous_data, acl, parent_acl } = change;
+        let Change { kind, zxid, index: _, path, stat, data, previous_data, acl, parent_acl, before_image } = change;
         let is_blob = |data: &Option<Bytes>| data.as_ref().is_some_and(|data| data.len() >= SHARED_VALUE_BYTES);
         let flag = |is_set: bool, flag: u8| if is_set { flag } else { 0 };
         self.bodies.push(
@@ -119,14 +175,19 @@ impl Segment {
                 | flag(previous_data.is_some(), flags::PREVIOUS)
                 | flag(is_blob(previous_data), flags::PREVIOUS_IS_BLOB)
                 | flag(!acl.is_open(), flags::ACL)
-                | flag(!parent_acl.is_open(), flags::PARENT_ACL),
+                | flag(!parent_acl.is_open(), flags::PARENT_ACL)
+                | flag(before_image.is_some(), flags::BEFORE_IMAGE),
         );
         self.put_acl(acl);
         self.put_acl(parent_acl);
         // The length is known from the data, so the difference in the stat is zero.
         let known_len = data.as_ref().or(previous_data.as_ref()).map_or(0, |data| data.len() as u32);
         let stat = Stat { data_length: stat.data_length.wrapping_sub(known_len), ..*stat };
-        put_stat(&mut self.bodies, &stat, DeltaBase { zxid: *zxid, time_ms: self.time_ms });
+        let base = DeltaBase { zxid: *zxid, time_ms: self.time_ms };
+        put_stat(&mut self.bodies, &stat, base);
+        if let Some(image) = *before_image {
+            put_before_image(&mut self.bodies, image, &stat, base);
+        }
         if is_blob(previous_data) {
             self.overwritten_bytes += previous_data.as_ref().map_or(0, Bytes::len);
             self.put_blob(previous_data.take());
@@ -146,15 +207,19 @@ impl Segment {
 
     /// Appends the index of an ACL, unless the ACL is the open one, for which a flag is enough.
     fn put_acl(&mut self, acl: &Acl) {
-        let Some(entries) = acl.restricted() else { return };
-        let first_compared = self.acls.len().saturating_sub(ACLS_COMPARED);
-        let known = self.acls[first_compared..].iter().position(|known| known == acl).map(|at| first_compared + at);
-        let at = known.unwrap_or_else(|| {
+        if let Some(at) = self.index_of_acl(acl) {
+            put_varint(&mut self.bodies, at as u64);
+        }
+    }
+
+    /// Adds the ACL unless a recent change has the same. `None` for the open ACL.
+    fn index_of_acl(&mut self, acl: &Acl) -> Option<usize> {
+        let entries = acl.restricted()?;
+        Some(recent_position(&self.acls, ACLS_COMPARED, acl).unwrap_or_else(|| {
             self.external_bytes += acl_bytes(entries);
             self.acls.push(acl.clone());
             self.acls.len() - 1
-        });
-        put_varint(&mut self.bodies, at as u64);
+        }))
     }
 
     fn put_blob(&mut self, data: Option<Bytes>) {
@@ -171,31 +236,37 @@ impl Segment {
         self.bodies.shrink_to_fit();
         self.acls.shrink_to_fit();
         self.blobs.shrink_to_fit();
+        self.authors.shrink_to_fit();
+        self.acl_changes.shrink_to_fit();
     }
 
     /// Memory of the segment, including the overhead of allocations. Shared ACLs and blobs count in full.
     pub(super) fn bytes(&self) -> usize {
         size_of::<Segment>()
-            + 6 * ALLOCATION_BYTES
+            + LISTS * ALLOCATION_BYTES
             + self.txns.capacity() * size_of::<TxnHeader>()
             + self.changes.capacity() * size_of::<ChangeHeader>()
             + self.paths.capacity()
             + self.bodies.capacity()
             + self.acls.capacity() * size_of::<Acl>()
             + self.blobs.capacity() * size_of::<Bytes>()
+            + self.authors.capacity() * size_of::<Author>()
+            + self.acl_changes.capacity() * size_of::<StoredAclChange>()
             + self.external_bytes
     }
 
     /// Like [`Segment::bytes`], without unused capacity.
     pub(super) fn used_bytes(&self) -> usize {
         size_of::<Segment>()
-            + 6 * ALLOCATION_BYTES
+            + LISTS * ALLOCATION_BYTES
             + self.txns.len() * size_of::<TxnHeader>()
             + self.changes.len() * size_of::<ChangeHeader>()
             + self.paths.len()
             + self.bodies.len()
             + self.acls.len() * size_of::<Acl>()
             + self.blobs.len() * size_of::<Bytes>()
+            + self.authors.len() * size_of::<Author>()
+            + self.acl_changes.len() * size_of::<StoredAclChange>()
             + self.external_bytes
     }
 
@@ -209,7 +280,13 @@ impl Segment {
     }
 
     pub(super) fn last_zxid(&self) -> Zxid {
-        self.txns.last().expect("a segment has at least one txn").zxid
+        self.last_state().zxid
+    }
+
+    /// The state after the last txn.
+    pub(super) fn last_state(&self) -> PastState {
+        let &TxnHeader { zxid, time_ms, .. } = self.txns.last().expect("a segment has at least one txn");
+        PastState { zxid, time_ms }
     }
 
     /// Returns the first txn at or after `zxid`: its sequence number, its zxid, and the number of its changes.
@@ -229,11 +306,12 @@ impl Segment {
         Some((zxid, Packed { segment: self, zxid, txn_start, start: txn_start.saturating_add(from).min(end), end }))
     }
 
-    /// The zxid, the time and the changes of each txn, newest first.
-    pub(super) fn newest_txns(&self) -> impl Iterator<Item = (Zxid, i64, Packed<'_>)> {
-        self.txns.iter().enumerate().rev().map(|(at, &TxnHeader { zxid, time_ms, changes_end: end })| {
+    /// The txns, newest first.
+    pub(super) fn newest_txns(&self) -> impl Iterator<Item = StoredTxn<'_>> {
+        self.txns.iter().enumerate().rev().map(|(at, &TxnHeader { zxid, time_ms, changes_end: end, author })| {
             let start = self.changes_before(at);
-            (zxid, time_ms, Packed { segment: self, zxid, txn_start: start, start, end })
+            let changes = Packed { segment: self, zxid, txn_start: start, start, end };
+            StoredTxn { zxid, time_ms, author: self.authors.get(author as usize), changes }
         })
     }
 
@@ -243,9 +321,48 @@ impl Segment {
     }
 }
 
+/// Looks for `wanted` among the last `compared` elements of a list.
+fn recent_position<T: PartialEq>(list: &[T], compared: usize, wanted: &T) -> Option<usize> {
+    let first = list.len().saturating_sub(compared);
+    list[first..].iter().position(|known| known == wanted).map(|at| first + at)
+}
+
 fn acl_bytes(entries: &[AclEntry]) -> usize {
     let texts = |entry: &AclEntry| entry.scheme.capacity() + entry.id.capacity() + 2 * ALLOCATION_BYTES;
     ALLOCATION_BYTES + entries.iter().map(|entry| size_of::<AclEntry>() + texts(entry)).sum::<usize>()
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct StoredTxn<'a> {
+    pub(crate) zxid: Zxid,
+    pub(crate) time_ms: i64,
+    pub(super) author: Option<&'a Author>,
+    /// Empty if the txn has changed only ACLs.
+    pub(super) changes: Packed<'a>,
+}
+
+/// The effect of one operation of a txn.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Step<'a> {
+    Znode(PackedChange<'a>),
+    Acl(&'a StoredAclChange),
+}
+
+impl<'a> StoredTxn<'a> {
+    /// The changes of znodes and of ACLs, the last one first.
+    pub(crate) fn steps_in_reverse(self) -> impl Iterator<Item = Step<'a>> {
+        let all = &self.changes.segment.acl_changes;
+        let through_txn = &all[..all.partition_point(|change| change.zxid <= self.zxid)];
+        let mut acl_changes = through_txn.iter().rev().take_while(move |change| change.zxid == self.zxid).peekable();
+        let mut remaining = self.changes.len();
+        core::iter::from_fn(move || {
+            if let Some(change) = acl_changes.next_if(|change| change.index as usize >= remaining) {
+                return Some(Step::Acl(change));
+            }
+            remaining = remaining.checked_sub(1)?;
+            Some(Step::Znode(self.changes.get(remaining)))
+        })
+    }
 }
 
 /// The changes of one txn, possibly without the first ones.
@@ -299,13 +416,13 @@ pub(crate) struct PackedChange<'a> {
     segment: &'a Segment,
     zxid: Zxid,
     index: u32,
-    pub(super) kind: ChangeKind,
-    pub(super) path: &'a str,
+    pub(crate) kind: ChangeKind,
+    pub(crate) path: &'a str,
     body: &'a [u8],
 }
 
 impl<'a> PackedChange<'a> {
-    pub(super) fn acl(self) -> &'a Acl {
+    pub(crate) fn acl(self) -> &'a Acl {
         let mut body = Unpacker(self.body);
         let set_flags = body.byte();
         self.next_acl(set_flags & flags::ACL != 0, &mut body)
@@ -326,13 +443,21 @@ impl<'a> PackedChange<'a> {
     /// Unpacks the event for a watch.
     #[inline]
     pub(super) fn event(self, with_data: bool, with_previous_data: bool) -> Event {
+        self.unpack(with_data, with_previous_data).0
+    }
+
+    /// Unpacks the event, and the before image unless the change was read from the log.
+    #[inline]
+    pub(crate) fn unpack(self, with_data: bool, with_previous_data: bool) -> (Event, Option<BeforeImage>) {
         let PackedChange { segment, zxid, index, kind, path, body } = self;
         let mut body = Unpacker(body);
         let set_flags = body.byte();
         let has = |flag: u8| set_flags & flag != 0;
         self.next_acl(has(flags::ACL), &mut body);
         self.next_acl(has(flags::PARENT_ACL), &mut body);
-        let mut stat = body.stat(DeltaBase { zxid, time_ms: segment.time_ms });
+        let base = DeltaBase { zxid, time_ms: segment.time_ms };
+        let mut stat = body.stat(base);
+        let before_image = has(flags::BEFORE_IMAGE).then(|| body.before_image(&stat, base));
         let previous = has(flags::PREVIOUS).then(|| match has(flags::PREVIOUS_IS_BLOB) {
             true => StoredData::Blob(&segment.blobs[body.varint() as usize]),
             false => {
@@ -347,7 +472,7 @@ impl<'a> PackedChange<'a> {
         stat.data_length = stat.data_length.wrapping_add(data.or(previous).map_or(0, StoredData::len));
         let data = data.filter(|_| with_data).map(StoredData::share);
         let previous_data = previous.filter(|_| with_previous_data).map(StoredData::share);
-        Event { kind, zxid, index, path: String::from(path), stat, data, previous_data }
+        (Event { kind, zxid, index, path: String::from(path), stat, data, previous_data }, before_image)
     }
 }
 
@@ -370,136 +495,6 @@ impl StoredData<'_> {
         match self {
             StoredData::Inline(data) => Bytes::copy_from_slice(data),
             StoredData::Blob(data) => data.clone(),
-        }
-    }
-}
-
-/// The base values for the fields of a stat. Most fields are small or zero once these are subtracted.
-#[derive(Clone, Copy, Debug)]
-struct DeltaBase {
-    /// The txn of the change.
-    pub(super) zxid: Zxid,
-    /// Approximately the time of that txn.
-    pub(super) time_ms: i64,
-}
-
-const VARINT_BYTES_MAX: usize = 10;
-
-const STAT_BYTES_MAX: usize = 2 + 11 * VARINT_BYTES_MAX;
-
-/// Appends a number as LEB128: seven bits in each byte, the lowest first.
-fn put_varint(out: &mut Vec<u8>, number: u64) {
-    let mut bytes = [0; VARINT_BYTES_MAX];
-    let len = write_varint(&mut bytes, 0, number);
-    out.extend_from_slice(&bytes[..len]);
-}
-
-/// Writes a number at `at`. Returns the offset after it.
-fn write_varint(bytes: &mut [u8], mut at: usize, mut number: u64) -> usize {
-    while number >= 0x80 {
-        bytes[at] = number as u8 | 0x80;
-        at += 1;
-        number >>= 7;
-    }
-    bytes[at] = number as u8;
-    at + 1
-}
-
-/// Appends a stat: two bytes with a bit for each field that differs from its base value, then the differences.
-fn put_stat(out: &mut Vec<u8>, stat: &Stat, base: DeltaBase) {
-    let differences = [
-        base.zxid.0.wrapping_sub(stat.czxid.0),
-        base.zxid.0.wrapping_sub(stat.mzxid.0),
-        stat.pzxid.0.wrapping_sub(stat.czxid.0),
-        zigzag(stat.mtime_ms.wrapping_sub(base.time_ms)),
-        zigzag(stat.mtime_ms.wrapping_sub(stat.ctime_ms)),
-        zigzag(i64::from(stat.version)),
-        zigzag(i64::from(stat.cversion)),
-        zigzag(i64::from(stat.aversion)),
-        stat.ephemeral_owner.0,
-        u64::from(stat.data_length),
-        u64::from(stat.num_children),
-    ];
-    let (mut bytes, mut len, mut present) = ([0; STAT_BYTES_MAX], 2, 0u16);
-    for (at, difference) in differences.into_iter().enumerate() {
-        if difference != 0 {
-            present |= 1 << at;
-            len = write_varint(&mut bytes, len, difference);
-        }
-    }
-    bytes[..2].copy_from_slice(&present.to_le_bytes());
-    out.extend_from_slice(&bytes[..len]);
-}
-
-/// Maps signed numbers near zero to small unsigned ones: 0, -1, 1, -2, 2 become 0, 1, 2, 3, 4.
-fn zigzag(number: i64) -> u64 {
-    ((number << 1) ^ (number >> 63)) as u64
-}
-
-fn unzigzag(number: u64) -> i64 {
-    (number >> 1) as i64 ^ -((number & 1) as i64)
-}
-
-/// Reads packed data. This process has packed it, so it is well-formed.
-#[derive(Clone, Copy, Debug)]
-struct Unpacker<'a>(&'a [u8]);
-
-impl<'a> Unpacker<'a> {
-    #[inline]
-    pub(super) fn byte(&mut self) -> u8 {
-        let (byte, rest) = self.0.split_first().expect("packed data is complete");
-        self.0 = rest;
-        *byte
-    }
-
-    #[inline]
-    pub(super) fn varint(&mut self) -> u64 {
-        let (mut number, mut shift) = (0, 0);
-        loop {
-            let byte = self.byte();
-            number |= u64::from(byte & 0x7f) << shift;
-            if byte < 0x80 {
-                return number;
-            }
-            shift += 7;
-        }
-    }
-
-    #[inline]
-    pub(super) fn take(&mut self, len: usize) -> &'a [u8] {
-        let (taken, rest) = self.0.split_at(len);
-        self.0 = rest;
-        taken
-    }
-
-    pub(super) fn rest(self) -> &'a [u8] {
-        self.0
-    }
-
-    pub(super) fn stat(&mut self, base: DeltaBase) -> Stat {
-        let low = self.byte();
-        let mut present = u16::from_le_bytes([low, self.byte()]);
-        let mut next = || {
-            let is_present = present & 1 != 0;
-            present >>= 1;
-            if is_present { self.varint() } else { 0 }
-        };
-        let czxid = base.zxid.0.wrapping_sub(next());
-        let mzxid = base.zxid.0.wrapping_sub(next());
-        let pzxid = czxid.wrapping_add(next());
-        let mtime_ms = base.time_ms.wrapping_add(unzigzag(next()));
-        Stat {
-            czxid: Zxid(czxid),
-            mzxid: Zxid(mzxid),
-            pzxid: Zxid(pzxid),
-            mtime_ms,
-            ctime_ms: mtime_ms.wrapping_sub(unzigzag(next())),
-            version: unzigzag(next()) as i32,
-            cversion: unzigzag(next()) as i32,
-            aversion: unzigzag(next()) as i32,
-            ephemeral_owner: SessionId(next()),
-            data_length: next() as u32,
-            num_children: next() as u32,
         }
     }
 }

@@ -6,7 +6,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec;
 
-use quorate_types::{Acl, AclEntry, ChangeKind, Epoch, NodeKind, Perms, SessionId, Stat};
+use quorate_types::{Acl, AclEntry, BeforeImage, ChangeKind, Epoch, NodeKind, OverwrittenStat, Perms, SessionId, Stat};
 
 use super::*;
 
@@ -25,6 +25,7 @@ fn change(zxid: Zxid, index: u32, data_len: usize) -> Change {
         previous_data: None,
         acl: Acl::OPEN,
         parent_acl: Acl::OPEN,
+        before_image: None,
     }
 }
 
@@ -47,11 +48,11 @@ fn read_after(history: &ChangeHistory, zxid: Zxid, index: u32) -> Option<Vec<(Zx
 /// A window that begins after `z(2)`, with three changes at `z(4)`, one at `z(5)`, and two at `z(7)`.
 fn example() -> ChangeHistory {
     let mut history = ChangeHistory::new(z(2), 1 << 20);
-    history.push(z(3), 0, vec![]);
-    history.push(z(4), 0, changes(z(4), 3));
-    history.push(z(5), 0, changes(z(5), 1));
-    history.push(z(6), 0, vec![]);
-    history.push(z(7), 0, changes(z(7), 2));
+    history.push(TxnChanges::new(z(3), 0, vec![]));
+    history.push(TxnChanges::new(z(4), 0, changes(z(4), 3)));
+    history.push(TxnChanges::new(z(5), 0, changes(z(5), 1)));
+    history.push(TxnChanges::new(z(6), 0, vec![]));
+    history.push(TxnChanges::new(z(7), 0, changes(z(7), 2)));
     history
 }
 
@@ -86,7 +87,7 @@ fn window_moves_and_invalidates_old_cursors() {
     let mut history = ChangeHistory::new(z(0), 10_000);
     let begin = history.cursor_after(Resume { zxid: z(0), index: u32::MAX }).unwrap();
     for counter in 1..=100 {
-        history.push(z(counter), 0, vec![change(z(counter), 0, 900)]);
+        history.push(TxnChanges::new(z(counter), 0, vec![change(z(counter), 0, 900)]));
         assert!(history.bytes() <= 10_000, "{} bytes", history.bytes());
         let start = history.start();
         let expected: Vec<_> = (start.counter() + 1..=counter).map(|counter| (z(counter), 0)).collect();
@@ -106,7 +107,7 @@ fn window_moves_and_invalidates_old_cursors() {
 fn all_content_of_changes_is_counted() {
     let bytes_of = |make: &dyn Fn(Zxid) -> Change| {
         let mut history = ChangeHistory::new(z(0), 1 << 30);
-        (1..=10_000).for_each(|counter| history.push(z(counter), 0, vec![make(z(counter))]));
+        (1..=10_000).for_each(|counter| history.push(TxnChanges::new(z(counter), 0, vec![make(z(counter))])));
         history.bytes() / 10_000
     };
     let check = |name: &str, more: usize, make: &dyn Fn(Zxid) -> Change| {
@@ -138,7 +139,7 @@ fn history_and_events_do_not_keep_the_buffer_of_a_record() {
         // The large data of an applied change is that of the tree.
         let _event = Changes::Applied(&changes).get(0).event(data_len < SHARED_VALUE_BYTES, false);
         let mut history = ChangeHistory::new(z(0), 1 << 20);
-        history.push_logged(z(1), 0, changes, &Tree::new(1));
+        history.push_logged(TxnChanges::new(z(1), 0, changes), &Tree::new(1));
         assert!(history.bytes() > data_len);
         assert!(buffer.is_unique(), "{data_len} bytes keep the whole buffer allocated");
     }
@@ -153,9 +154,13 @@ fn ordinary_changes_take_less_than_100_bytes_besides_their_data() {
             let zxid = z(1_000_000 + at);
             let path = format!("/services/billing/{:08x}", at % 5_000);
             let (acl, parent_acl) = (acl.clone(), acl.clone());
-            Change { path, stat: stat(at), acl, parent_acl, ..change(zxid, 0, 100) }
+            let stat = stat(at);
+            let parent = Stat { pzxid: z(999_000 + at), cversion: 2 * at as i32, num_children: 5_000, ..stat };
+            let before_image =
+                BeforeImage { kind: NodeKind::Persistent, overwritten: OverwrittenStat::of_parent(parent) };
+            Change { path, stat, acl, parent_acl, before_image: Some(before_image), ..change(zxid, 0, 100) }
         };
-        (0..50_000).for_each(|at| history.push(z(1_000_000 + at), 0, vec![make(at)]));
+        (0..50_000).for_each(|at| history.push(TxnChanges::new(z(1_000_000 + at), 0, vec![make(at)])));
         // Includes 100 B of data.
         let each = history.bytes() / 50_000;
         assert!(each < 200, "{each} B");
@@ -177,7 +182,7 @@ fn ordinary_changes_take_less_than_100_bytes_besides_their_data() {
 fn window_stays_nearly_full() {
     let mut history = ChangeHistory::new(z(0), 1 << 20);
     for counter in 1..=20_000 {
-        history.push(z(counter), 0, vec![change(z(counter), 0, 100)]);
+        history.push(TxnChanges::new(z(counter), 0, vec![change(z(counter), 0, 100)]));
         let is_full = history.bytes() > (1 << 20) * 7 / 8;
         assert!(is_full || history.start() == z(0), "{} bytes at {counter}", history.bytes());
     }
@@ -187,7 +192,7 @@ fn window_stays_nearly_full() {
 #[test]
 fn every_complete_segment_has_many_txns() {
     let mut history = ChangeHistory::new(z(0), 1 << 20);
-    (1..=10_000).for_each(|counter| history.push(z(counter), 0, vec![change(z(counter), 0, 100)]));
+    (1..=10_000).for_each(|counter| history.push(TxnChanges::new(z(counter), 0, vec![change(z(counter), 0, 100)])));
     let firsts: Vec<u64> = history.segments.iter().map(Segment::first).collect();
     assert!(firsts.windows(2).all(|pair| pair[1] - pair[0] > 100), "{firsts:?}");
 }
@@ -195,10 +200,10 @@ fn every_complete_segment_has_many_txns() {
 #[test]
 fn change_larger_than_the_window_clears_it() {
     let mut history = ChangeHistory::new(z(0), 1_000);
-    history.push(z(1), 0, changes(z(1), 1));
-    history.push(z(2), 0, vec![change(z(2), 0, 5_000)]);
+    history.push(TxnChanges::new(z(1), 0, changes(z(1), 1)));
+    history.push(TxnChanges::new(z(2), 0, vec![change(z(2), 0, 5_000)]));
     assert_eq!((history.start(), history.end(), history.bytes()), (z(2), z(2), 0));
-    history.push(z(3), 0, changes(z(3), 1));
+    history.push(TxnChanges::new(z(3), 0, changes(z(3), 1)));
     assert_eq!(read_after(&history, z(2), u32::MAX), Some(vec![(z(3), 0)]));
 }
 
@@ -206,12 +211,12 @@ fn change_larger_than_the_window_clears_it() {
 fn gap_prevents_resuming_from_before_it() {
     let mut history = example();
     let (middle, end) = (history.cursor_after(Resume { zxid: z(4), index: u32::MAX }).unwrap(), history.end_cursor());
-    history.push_gap(z(20));
+    history.push_gap(z(20), 0);
     assert!(history.read(middle).is_none());
     assert!(history.read(end).is_none(), "the changes in the gap are unknown");
     assert_eq!((history.start(), history.end(), history.bytes()), (z(20), z(20), 0));
     assert_eq!(read_after(&history, z(7), u32::MAX), None);
-    history.push(z(21), 0, changes(z(21), 1));
+    history.push(TxnChanges::new(z(21), 0, changes(z(21), 1)));
     assert_eq!(read_after(&history, z(20), u32::MAX), Some(vec![(z(21), 0)]));
 }
 
@@ -219,5 +224,5 @@ fn gap_prevents_resuming_from_before_it() {
 #[should_panic(expected = "cannot go back")]
 fn zxids_cannot_decrease() {
     let mut history = example();
-    history.push(z(6), 0, vec![]);
+    history.push(TxnChanges::new(z(6), 0, vec![]));
 }

@@ -6,11 +6,11 @@ use alloc::vec::Vec;
 use quorate_tree::{Tree, acl};
 use quorate_types::limits::PAGE_BYTES_MAX;
 use quorate_types::tenant::TENANTS;
-use quorate_types::{Acl, Caller, ChangeKind, Code, Error, HistoryPage, HistoryQuery, Perms, Zxid, path};
+use quorate_types::{Acl, Caller, ChangeKind, Code, Error, HistoryPage, HistoryQuery, ListedChange, Perms, Zxid, path};
 
-use super::segment::{Packed, PackedChange};
+use super::segment::{PackedChange, StoredTxn};
 use super::{ChangeHistory, Prefixes};
-use crate::outbox::event_bytes;
+use crate::outbox::listed_change_bytes;
 
 /// Maximum number of comparisons for one page: some milliseconds of work, and more than a history of the default size
 /// has changes.
@@ -45,7 +45,7 @@ impl ChangeHistory {
         if recursive && reaches_tenants && caller.tenant.is_none() && acl::is_super(caller) {
             since = since.max(self.last_tenant_restore);
         }
-        let mut page = HistoryPage { changes: Vec::new(), times_ms: Vec::new(), recursive, since, next_before: None };
+        let mut page = HistoryPage { changes: Vec::new(), recursive, since, next_before: None };
         let mut filter =
             Filter { top, recursive, caller, tree, hidden: BTreeSet::new(), readable: &Acl::OPEN, compared: 0 };
         if before.0 > since && !acl::is_super(caller) && !self.recall_deletions(before, &mut filter) {
@@ -53,25 +53,30 @@ impl ChangeHistory {
         }
         let compared_max = filter.compared + COMPARED_MAX;
         let (mut bytes, mut last) = (0, before);
-        for (zxid, time_ms, changes) in self.txns_through(before.0).take_while(|(zxid, ..)| *zxid > since) {
+        for txn in self.txns_through(before.0).take_while(|txn| txn.zxid > since) {
+            let StoredTxn { zxid, time_ms, author, changes } = txn;
             let end = if zxid == before.0 { changes.len().min(before.1 as usize) } else { changes.len() };
             for index in (0..end).rev() {
                 let change = changes.get(index);
                 let (is_spent, is_shown) = (filter.compared >= compared_max, filter.shows(change));
                 let is_full = page.changes.len() >= limit as usize || bytes >= PAGE_BYTES_MAX;
                 // The page of a single znode has whole txns, because its clients may continue from a zxid alone.
-                let may_end = last != before && (recursive || page.changes.last().is_none_or(|last| last.zxid != zxid));
+                let last_shown = page.changes.last().map(|change| &change.event);
+                let may_end = last != before && (recursive || last_shown.is_none_or(|event| event.zxid != zxid));
                 if may_end && (is_spent || is_shown && is_full) {
-                    let last_shown = page.changes.last().filter(|_| !is_spent);
-                    let (zxid, index) = last_shown.map_or(last, |change| (change.zxid, change.index));
+                    let (zxid, index) = match last_shown {
+                        Some(event) if !is_spent => (event.zxid, event.index),
+                        _ => last,
+                    };
                     page.next_before = Some((zxid, if recursive { index } else { 0 }));
                     return Ok((page, filter.compared));
                 }
                 if is_shown {
-                    let event = change.event(true, true);
-                    bytes += event_bytes(&event);
-                    page.changes.push(event);
-                    page.times_ms.push(time_ms);
+                    let (event, before_image) = change.unpack(true, true);
+                    let kind = before_image.map(|image| image.kind);
+                    let listed = ListedChange { event, time_ms, author: author.cloned(), kind };
+                    bytes += listed_change_bytes(&listed);
+                    page.changes.push(listed);
                 }
                 if recursive || index == 0 {
                     last = (zxid, index as u32);
@@ -86,9 +91,9 @@ impl ChangeHistory {
         let top = Prefixes::of(filter.top);
         let newer = self.segments.iter().rev().take_while(|segment| segment.last_zxid() >= before.0);
         newer.filter(|segment| segment.subtrees.may_contain(top)).all(|segment| {
-            let mut txns = segment.newest_txns().take_while(|(zxid, ..)| *zxid >= before.0);
+            let mut txns = segment.newest_txns().take_while(|txn| txn.zxid >= before.0);
             segment.acls.iter().all(|acl| filter.compared < RECALLED_MAX && filter.may_read(acl))
-                || txns.all(|(zxid, _, changes)| {
+                || txns.all(|StoredTxn { zxid, changes, .. }| {
                     let start = if zxid == before.0 { before.1 as usize } else { 0 };
                     (start..changes.len()).rev().all(|index| {
                         filter.note_deletion(changes.get(index));
@@ -96,13 +101,6 @@ impl ChangeHistory {
                     })
                 })
         })
-    }
-
-    /// The txns up to `last`, newest first.
-    fn txns_through(&self, last: Zxid) -> impl Iterator<Item = (Zxid, i64, Packed<'_>)> {
-        let older = self.segments.partition_point(|segment| segment.last_zxid() < last);
-        let txns = self.segments.iter().take(older + 1).rev().flat_map(|segment| segment.newest_txns());
-        txns.skip_while(move |(zxid, ..)| *zxid > last)
     }
 }
 

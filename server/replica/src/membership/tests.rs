@@ -2,6 +2,7 @@
 //! and all messages arrive immediately, except from and to disconnected servers.
 
 mod addresses;
+mod authors;
 mod budgets;
 mod config_znode;
 mod lost_answers;

@@ -1,7 +1,7 @@
 //! Estimates of the memory that deliveries take, by which queues and slices are limited.
 
 use bytes::Bytes;
-use quorate_types::{Child, Event, Reply, Response, SHARED_VALUE_BYTES, TreeNode, WatchId};
+use quorate_types::{Author, Child, Event, ListedChange, Reply, Response, SHARED_VALUE_BYTES, TreeNode, WatchId};
 
 use crate::{Delivery, WatchItem};
 
@@ -33,7 +33,7 @@ pub fn delivery_bytes(delivery: &Delivery) -> usize {
 #[must_use]
 pub fn own_delivery_bytes(delivery: &Delivery) -> usize {
     let shared_bytes = match delivery {
-        Delivery::Watch { item: WatchItem::Events(events), .. } => shared_in_events(events),
+        Delivery::Watch { item: WatchItem::Events(events), .. } => shared_in_events(events.iter()),
         Delivery::Reply { response, .. } => shared_in_response(response),
         Delivery::Tree { nodes, .. } => shared_in(nodes.iter().flat_map(|node| &node.data)),
         Delivery::Watch { .. } | Delivery::Notify { .. } | Delivery::Session { .. } | Delivery::Close(_) => 0,
@@ -52,13 +52,13 @@ fn shared_in_response(response: &Response) -> usize {
         Ok(Reply::Data { data, .. }) => shared_in(data.iter()),
         Ok(Reply::Children { children, .. }) => shared_in(children.iter().flat_map(|child| &child.data).flatten()),
         Ok(Reply::MultiRead(responses)) => responses.iter().map(shared_in_response).sum(),
-        Ok(Reply::History(page)) => shared_in_events(&page.changes),
+        Ok(Reply::History(page)) => shared_in_events(page.changes.iter().map(|change| &change.event)),
         _ => 0,
     }
 }
 
-fn shared_in_events(events: &[Event]) -> usize {
-    shared_in(events.iter().flat_map(|event| event.data.iter().chain(&event.previous_data)))
+fn shared_in_events<'a>(events: impl Iterator<Item = &'a Event>) -> usize {
+    shared_in(events.flat_map(|event| event.data.iter().chain(&event.previous_data)))
 }
 
 fn shared_in<'a>(values: impl Iterator<Item = &'a Bytes>) -> usize {
@@ -77,6 +77,11 @@ pub(super) fn item_bytes(watches: usize, item: &WatchItem) -> usize {
 pub(crate) fn event_bytes(event: &Event) -> usize {
     let data = |data: &Option<Bytes>| data.as_ref().map_or(0, |data| data.len());
     ELEMENT_BYTES + event.path.len() + data(&event.data) + data(&event.previous_data)
+}
+
+/// Estimated memory of a change within a page of the history.
+pub(crate) fn listed_change_bytes(change: &ListedChange) -> usize {
+    event_bytes(&change.event) + change.author.as_ref().and_then(Author::identity).map_or(0, str::len)
 }
 
 /// Estimated memory of a znode within a delivery.
@@ -103,7 +108,7 @@ pub fn response_bytes(response: &Response) -> usize {
         Ok(Reply::Multi(responses) | Reply::MultiRead(responses)) => {
             responses.iter().map(|response| ELEMENT_BYTES + response_bytes(response)).sum()
         }
-        Ok(Reply::History(page)) => page.changes.iter().map(event_bytes).sum(),
+        Ok(Reply::History(page)) => page.changes.iter().map(listed_change_bytes).sum(),
         Ok(Reply::Verdicts(verdicts)) => verdicts.iter().map(|verdict| ELEMENT_BYTES + verdict.text_bytes()).sum(),
         Ok(Reply::Size(size)) => size.biggest.iter().map(|child| ELEMENT_BYTES + child.path_bytes()).sum(),
         Ok(Reply::SessionPage(page)) => {

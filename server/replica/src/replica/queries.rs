@@ -25,10 +25,11 @@ impl Replica {
 
     #[must_use]
     pub fn footprint(&self) -> crate::Footprint {
-        let old_versions = self.cx.tree.memory().views;
+        let pinned = self.cx.tree.memory().views;
+        let old_versions = pinned + self.watches.rolled_back_bytes();
         let (history, watches) = (self.watches.history().bytes(), self.watches.bytes());
         let kept = crate::memory::kept_bytes(&self.cx.tree, self.watches.history());
-        crate::Footprint { znodes: self.cx.tree.memory_in_use() - old_versions, history, watches, old_versions, kept }
+        crate::Footprint { znodes: self.cx.tree.memory_in_use() - pinned, history, watches, old_versions, kept }
     }
 
     /// Whether this server keeps anything about a session that has ended.

@@ -2,6 +2,7 @@
 
 mod expiry;
 mod long_lists;
+mod past_trees;
 mod quotas;
 mod restores;
 mod rooms;
@@ -195,7 +196,7 @@ fn delete(at: &str) -> Update {
 }
 
 fn stream(at: &str) -> LocalOp {
-    LocalOp::StreamTree(StreamTree { path: path(at), with_data: true, depth_max: u32::MAX, search: None })
+    LocalOp::StreamTree(StreamTree { path: path(at), with_data: true, depth_max: u32::MAX, search: None, at: None })
 }
 
 fn stream_watch(id: u64, at: &str) -> StreamWatch {

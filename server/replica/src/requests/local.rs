@@ -3,8 +3,8 @@
 use alloc::boxed::Box;
 
 use quorate_types::{
-    Code, Consistency, Error, LocalOp, OutboxId, ReadOp, Reply, Request, Response, SessionId, StreamWatch, Tag,
-    TimelineClaim, WatchOp, Zxid,
+    Code, Consistency, Error, LocalOp, OutboxId, PointInTime, ReadOp, Reply, Request, Response, SessionId, StreamTree,
+    StreamWatch, Tag, TimelineClaim, WatchOp, Zxid,
 };
 
 use crate::context::Context;
@@ -62,6 +62,14 @@ impl Replica {
         if let LocalOp::Watch(WatchOp::Create(StreamWatch { start: Some(start), .. })) = &request.op {
             // A watch must not resume at a server that does not know the last change that its client has received.
             request.min_zxid = request.min_zxid.max(start.zxid);
+        }
+        if let LocalOp::StreamTree(StreamTree { at: Some(point), .. }) = request.op {
+            // This server may not have applied all txns up to that point yet.
+            match point {
+                PointInTime::Zxid(zxid) => request.min_zxid = request.min_zxid.max(zxid),
+                PointInTime::TimeMs(_) if request.consistency == Consistency::Local => {}
+                PointInTime::TimeMs(_) => request.consistency = Consistency::Linearizable,
+            }
         }
         let session_check = self.sessions.validate(request, use_of_local(&request.op), &self.cx);
         if !local.has_read_index {

@@ -1,7 +1,7 @@
 //! `Job`: an initial state or a tree that is read in slices, and sent to one outbox.
 
 use quorate_tree::Tree;
-use quorate_types::{OutboxId, Reply, Resume, Zxid};
+use quorate_types::{OutboxId, Resume, Zxid};
 
 use super::initial::InitialState;
 use super::slice::Slice;
@@ -57,8 +57,7 @@ impl Job {
     /// Closes the view, so that the job can begin again.
     pub(super) fn reset(&mut self, tree: &mut Tree) {
         if let JobKind::Tree(stream) = &mut self.kind {
-            stream.has_top = false;
-            stream.unreadable = 0;
+            stream.reset();
         }
         if let Some(open) = self.open.take() {
             open.traversal.close(tree);
@@ -82,8 +81,23 @@ impl Job {
         self.open.as_ref().map_or(0, |open| open.traversal.pinned_bytes(tree))
     }
 
+    /// Memory of the znodes that the job has rolled back.
+    pub(super) fn rolled_back_bytes(&self) -> usize {
+        match &self.kind {
+            JobKind::Initial(_) => 0,
+            JobKind::Tree(stream) => stream.rolled_back_bytes(),
+        }
+    }
+
     /// Emits the next part of a job that has begun. Returns whether it was the last one.
-    pub(super) fn read(&mut self, outbox: OutboxId, tree: &Tree, slice: &mut Slice, out: &mut Effects) -> bool {
+    pub(super) fn read(
+        &mut self,
+        outbox: OutboxId,
+        tree: &Tree,
+        history: &ChangeHistory,
+        slice: &mut Slice,
+        out: &mut Effects,
+    ) -> bool {
         let Some(OpenJob { traversal, .. }) = &mut self.open else { return false };
         let zxid = traversal.zxid();
         match &mut self.kind {
@@ -106,19 +120,10 @@ impl Job {
                 is_done
             }
             JobKind::Tree(stream) => {
-                let is_first = !traversal.has_begun();
-                let (nodes, end) = match stream.read(traversal, tree, slice) {
-                    Ok((nodes, false)) => (nodes, None),
-                    Ok((nodes, true)) => (nodes, Some(Ok(Reply::TreeStreamed { zxid, unreadable: stream.unreadable }))),
-                    Err(error) => (alloc::vec::Vec::new(), Some(Err(error))),
-                };
-                // A search shows at once that it has begun, and at which zxid, even if it has found nothing yet.
-                if !nodes.is_empty() || is_first && stream.has_top {
-                    out.outbox.push((outbox, Delivery::Tree { tag: stream.tag, zxid, nodes }));
-                }
-                let is_done = end.is_some();
-                out.outbox.extend(end.map(|response| (outbox, Delivery::Reply { tag: stream.tag, zxid, response })));
-                is_done
+                let mut emit = |delivery| out.outbox.push((outbox, delivery));
+                let Some(response) = stream.advance(traversal, tree, history, slice, &mut emit) else { return false };
+                emit(Delivery::Reply { tag: stream.tag, zxid, response });
+                true
             }
         }
     }

@@ -103,7 +103,7 @@ impl Watches {
         self.abandoned.clear();
         self.streaming_by_tenant = TenantCounts::default();
         self.streaming = 0;
-        self.history.push_gap(zxid);
+        self.history.push_gap(zxid, tree.last_time_ms());
     }
 
     fn end_streams(&self, outbox: OutboxId, zxid: Zxid, out: &mut Effects) {

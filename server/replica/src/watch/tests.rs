@@ -4,6 +4,7 @@ mod access;
 mod acl;
 mod memory;
 mod model;
+mod past;
 mod replaced;
 mod scale;
 mod streaming;

@@ -41,6 +41,11 @@ impl Traversal {
         tree.view_bytes(self.view)
     }
 
+    /// The znode at `path` in the view, wherever the traversal is.
+    pub(super) fn find(&self, tree: &Tree, path: &str) -> Option<WalkItem> {
+        tree.walk_next(&mut tree.walk(self.view, path)?)
+    }
+
     /// Returns the next znode, parents first, or `None` at the end. Charges one item to `slice`, which must have budget
     /// left.
     pub(super) fn next(&mut self, tree: &Tree, slice: &mut Slice) -> Option<WalkItem> {

@@ -1,15 +1,20 @@
 //! `TreeStream`: streams a znode, which is the *top*, and everything below it, as of one zxid; or only those of these
-//! znodes that contain a text.
+//! znodes that contain a text. For a tree of the past, a [`Rollback`] comes first.
 
+use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use quorate_tree::{Tree, WalkItem, acl};
-use quorate_types::{Acl, Caller, Code, Error, Perms, StreamTree, Tag, TreeNode};
+use quorate_tree::{Tree, acl};
+use quorate_types::{Acl, Caller, Code, Error, Perms, Reply, Response, StreamTree, Tag, TreeNode, Zxid};
 
+use super::past_znodes::{PastZnodes, Visit};
+use super::rollback::{Rollback, Subtree};
 use super::slice::Slice;
 use super::traversal::Traversal;
 use super::visibility::Visibility;
+use crate::Delivery;
+use crate::history::ChangeHistory;
 use crate::outbox::node_bytes;
 
 #[derive(Debug)]
@@ -17,78 +22,167 @@ pub(super) struct TreeStream {
     pub(super) tag: Tag,
     pub(super) request: StreamTree,
     caller: Arc<Caller>,
+    /// On the heap, because an initial state takes as much memory as the largest kind of job.
+    progress: Box<Progress>,
+}
+
+#[derive(Debug, Default)]
+struct Progress {
+    phase: Phase,
+    /// Empty for a tree of the present.
+    past: PastZnodes,
     /// Set once the top was found and may be read.
-    pub(super) has_top: bool,
+    has_top: bool,
     /// Number of znodes that were left out so far, because the caller may not read them.
-    pub(super) unreadable: u64,
+    unreadable: u64,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+enum Phase {
+    #[default]
+    New,
+    RollingBack(Rollback),
+    /// The znodes of the state at this zxid are being read.
+    Reading(Zxid),
 }
 
 impl TreeStream {
     pub(super) fn new(tag: Tag, caller: Arc<Caller>, request: &StreamTree) -> TreeStream {
-        TreeStream { tag, request: request.clone(), caller, has_top: false, unreadable: 0 }
+        TreeStream { tag, request: request.clone(), caller, progress: Box::default() }
     }
 
-    /// Returns the next znodes, and whether they are the last ones.
+    /// Lets the stream begin again, with another traversal.
+    pub(super) fn reset(&mut self) {
+        *self.progress = Progress::default();
+    }
+
+    pub(super) fn rolled_back_bytes(&self) -> usize {
+        self.progress.past.bytes()
+    }
+
+    /// Emits the next znodes. Returns the response that ends the stream, or `None` if there is more to do.
+    pub(super) fn advance(
+        &mut self,
+        traversal: &mut Traversal,
+        tree: &Tree,
+        history: &ChangeHistory,
+        slice: &mut Slice,
+        mut emit: impl FnMut(Delivery),
+    ) -> Option<Response> {
+        let zxid = match self.roll_back(traversal, tree, history, slice) {
+            Ok(reached) => reached?,
+            Err(error) => return Some(Err(error)),
+        };
+        let had_top = self.progress.has_top;
+        let mut nodes = Vec::new();
+        let is_complete = self.read(traversal, tree, slice, &mut nodes);
+        // A search shows at once that it has begun, and at which zxid, even if it has found nothing yet.
+        let has_begun = self.progress.has_top && !had_top;
+        // Only a delivery tells the client that its tree was missing in the past. An older server looks at the present.
+        let was_missing =
+            self.request.at.is_some() && matches!(&is_complete, Err(error) if error.code() == Code::NoNode);
+        if !nodes.is_empty() || has_begun || was_missing {
+            emit(Delivery::Tree { tag: self.tag, zxid, nodes });
+        }
+        match is_complete {
+            Ok(false) => None,
+            Ok(true) => Some(Ok(Reply::TreeStreamed { zxid, unreadable: self.progress.unreadable })),
+            Err(error) => Some(Err(error)),
+        }
+    }
+
+    /// Returns the zxid of the requested state, once its znodes can be read.
+    fn roll_back(
+        &mut self,
+        traversal: &Traversal,
+        tree: &Tree,
+        history: &ChangeHistory,
+        slice: &mut Slice,
+    ) -> Result<Option<Zxid>, Error> {
+        let Progress { phase, past, .. } = &mut *self.progress;
+        let mut subtree = Subtree { request: &self.request, caller: &self.caller, tree, traversal, znodes: past };
+        let mut rollback = match (*phase, self.request.at) {
+            (Phase::New, None) => return Ok(Some(traversal.zxid())),
+            (Phase::New, Some(point)) => Rollback::begin(point, &subtree)?,
+            (Phase::RollingBack(rollback), _) => rollback,
+            (Phase::Reading(zxid), _) => return Ok(Some(zxid)),
+        };
+        let reached = rollback.advance(&mut subtree, history, slice)?;
+        *phase = reached.map_or(Phase::RollingBack(rollback), Phase::Reading);
+        Ok(reached)
+    }
+
+    /// Adds the next znodes to `nodes`. Returns whether they are the last ones.
     ///
     /// # Errors
     /// [`Code::NoNode`] if the top does not exist, and [`Code::NoAuth`] if the caller may not read it. Other znodes
     /// that the caller may not read are left out, with their descendants.
-    pub(super) fn read(
+    fn read(
         &mut self,
         traversal: &mut Traversal,
         tree: &Tree,
         slice: &mut Slice,
-    ) -> Result<(Vec<TreeNode>, bool), Error> {
-        let mut nodes = Vec::new();
+        nodes: &mut Vec<TreeNode>,
+    ) -> Result<bool, Error> {
         while slice.has_budget() {
-            let Some(item) = traversal.next(tree, slice) else {
-                let missing = || Error::at(Code::NoNode, self.request.path.as_str(), "there is no such znode");
-                return if self.has_top { Ok((nodes, true)) } else { Err(missing()) };
+            let (node, later_acls) = match self.progress.past.next(traversal, tree, slice) {
+                Visit::Znode { node, later_acls } => (node, later_acls),
+                Visit::Nothing => continue,
+                Visit::End if self.progress.has_top => return Ok(true),
+                Visit::End => return Err(self.missing_top()),
             };
-            let is_visible = Visibility::new(tree.tenants(), &item.path).includes(&self.caller);
-            if is_visible && acl::permits(&item.acl, &self.caller, Perms::READ) {
-                if self.is_deepest(&item.path) {
-                    traversal.skip_below();
+            let is_visible = Visibility::new(tree.tenants(), &node.path).includes(&self.caller);
+            if is_visible && self.is_permitted(&node, &later_acls, Perms::READ) {
+                if self.request.levels_left(&node.path) == Some(0) {
+                    self.progress.past.skip_below(&node.path, traversal);
                 }
-                if let Some(item) = self.select(item, slice) {
-                    let node = self.node(item);
+                if let Some(node) = self.select(node, slice) {
+                    let node = self.shown(node, &later_acls);
                     slice.charge(0, node_bytes(&node));
                     nodes.push(node);
                 }
-            } else if self.has_top {
-                self.unreadable += 1;
-                traversal.skip_below();
+            } else if self.progress.has_top {
+                self.progress.unreadable += 1;
+                self.progress.past.skip_below(&node.path, traversal);
             } else {
                 let detail = "streaming a tree requires READ on its top znode";
                 return Err(Error::at(Code::NoAuth, self.request.path.as_str(), detail));
             }
-            self.has_top = true;
+            self.progress.has_top = true;
         }
-        Ok((nodes, false))
+        Ok(false)
+    }
+
+    /// Whether the caller has the permission by the znode's own ACL, and by all that have followed it.
+    fn is_permitted(&self, node: &TreeNode, later_acls: &[Acl], wanted: Perms) -> bool {
+        later_acls.iter().chain([&node.acl]).all(|acl| acl::permits(acl, &self.caller, wanted))
     }
 
     /// Returns the znode unless a search leaves it out.
-    fn select(&self, item: WalkItem, slice: &mut Slice) -> Option<WalkItem> {
-        let Some(search) = &self.request.search else { return Some(item) };
-        let data = item.data.as_deref().filter(|_| search.reads_data()).unwrap_or_default();
+    fn select(&self, node: TreeNode, slice: &mut Slice) -> Option<TreeNode> {
+        let Some(search) = &self.request.search else { return Some(node) };
+        let data = node.data.as_deref().filter(|_| search.reads_data()).unwrap_or_default();
         slice.charge_reading(data.len());
         if search.find_in_data(data).is_some() {
-            return Some(item);
+            return Some(node);
         }
-        (self.has_top && search.is_in_name(&item.path)).then_some(WalkItem { data: None, ..item })
+        (self.progress.has_top && search.is_in_name(&node.path)).then_some(TreeNode { data: None, ..node })
     }
 
-    /// Whether the znode at `path` is at the maximum depth.
-    fn is_deepest(&self, path: &str) -> bool {
-        let depth = |path: &str| if path == "/" { 0 } else { path.matches('/').count() };
-        let StreamTree { path: top, depth_max, .. } = &self.request;
-        // Most requests have no maximum depth. Then no depths are computed.
-        *depth_max != u32::MAX && depth(path) - depth(top.as_str()) >= *depth_max as usize
+    /// Removes the data unless it is requested, and the secrets in the ACL unless the caller may change the ACL.
+    fn shown(&self, mut node: TreeNode, later_acls: &[Acl]) -> TreeNode {
+        if !self.request.with_data {
+            node.data = None;
+        }
+        if !node.acl.is_open() && !self.is_permitted(&node, later_acls, Perms::ADMIN) {
+            node.acl = Acl::new(node.acl.entries().into_iter().map(acl::masked_entry).collect());
+        }
+        node
     }
 
-    fn node(&self, item: WalkItem) -> TreeNode {
-        let WalkItem { path, stat, data, acl, kind, creations: _ } = item;
-        let acl = if acl.is_open() { acl } else { Acl::new(acl::masked_entries(&acl, &self.caller)) };
-        TreeNode { path, stat, data: data.filter(|_| self.request.with_data), acl, kind }
+    fn missing_top(&self) -> Error {
+        let detail =
+            if self.request.at.is_some() { "there was no such znode at that point" } else { "there is no such znode" };
+        Error::at(Code::NoNode, self.request.path.as_str(), detail)
     }
 }

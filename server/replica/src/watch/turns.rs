@@ -55,7 +55,7 @@ impl Watches {
 
     /// Aborts jobs whose views pin too many old versions of znodes, because their clients read too slowly.
     pub(super) fn abort_pinning_jobs(&mut self, tree: &Tree, out: &mut Effects) {
-        let bytes_max = self.config.pinned_bytes_max.min(self.spare_memory.share_bytes);
+        let bytes_max = self.old_versions_bytes_max();
         if self.viewing.is_empty() || tree.memory().views <= bytes_max {
             return;
         }
@@ -70,6 +70,39 @@ impl Watches {
             self.abort_job(outbox, Error::new(Code::Lagged, detail), out);
             self.queue(outbox);
         }
+    }
+
+    /// Aborts the trees of the past that have rolled back the most, while all of them together take too much memory.
+    pub(super) fn abort_largest_rollbacks(&mut self, out: &mut Effects) {
+        let bytes_max = self.old_versions_bytes_max();
+        while self.rolled_back_bytes() > bytes_max {
+            let Some((bytes, outbox)) = self.rollbacks().max() else { return };
+            let error = if bytes > bytes_max {
+                let detail = "too much of this subtree has changed since then; read smaller subtrees, or a later state";
+                Error::new(Code::TooLarge, detail)
+            } else {
+                Error::new(Code::Throttled, "other trees of the past take the memory that this one needs; try again")
+            };
+            self.abort_job(outbox, error, out);
+            self.queue(outbox);
+        }
+    }
+
+    /// Memory of the znodes that the trees of the past have rolled back.
+    pub(crate) fn rolled_back_bytes(&self) -> usize {
+        self.rollbacks().map(|(bytes, _)| bytes).sum()
+    }
+
+    /// The outboxes with an open view, each after the bytes that its job has rolled back.
+    fn rollbacks(&self) -> impl Iterator<Item = (usize, OutboxId)> {
+        self.viewing.iter().filter_map(|outbox| {
+            let job = self.streams.get(outbox)?.jobs.values().next()?;
+            Some((job.rolled_back_bytes(), *outbox))
+        })
+    }
+
+    fn old_versions_bytes_max(&self) -> usize {
+        self.config.pinned_bytes_max.min(self.spare_memory.share_bytes)
     }
 
     /// Queues as many waiting outboxes as there are free views. Each outbox in `woken` will probably use one of them.

@@ -44,6 +44,7 @@ impl Watches {
             self.mark_progress(tree, out);
         }
         self.abort_pinning_jobs(tree, out);
+        self.abort_largest_rollbacks(out);
         self.wake_waiting(tree.tenants());
         let (mut shares, first) = (self.view_shares(tree.tenants(), self.turns.iter()), out.outbox.len());
         let mut slice =
@@ -191,7 +192,7 @@ impl Watches {
             if overtaking.is_some() {
                 let (emitted, mut rest) = (out.outbox.len(), SMALL_JOB);
                 job.begin(tree, self.history.end_cursor());
-                if job.read(outbox, tree, &mut rest, out) {
+                if job.read(outbox, tree, &self.history, &mut rest, out) {
                     slice.charge(0, SMALL_JOB.outbox_bytes - rest.outbox_bytes);
                     self.finish_job(outbox, id, tree, out);
                 } else {
@@ -221,7 +222,7 @@ impl Watches {
         let (emitted, outbox_bytes) = (out.outbox.len(), slice.outbox_bytes);
         let factor = if shares.has_tenants() { SHARED_JOB_FACTOR } else { 1 };
         let mut part = Slice { bytes: slice.bytes.div_ceil(factor), ..*slice };
-        let is_complete = job.read(outbox, tree, &mut part, out);
+        let is_complete = job.read(outbox, tree, &self.history, &mut part, out);
         *slice = Slice { bytes: slice.bytes.min(part.bytes * factor), ..part };
         if is_complete {
             self.end_viewing(outbox);

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 
 use quorate_types::txn::RequestKind;
-use quorate_types::{Code, Error, NodeKind, Precondition, Zxid};
+use quorate_types::{Author, Code, Error, NodeKind, Precondition, Zxid};
 
 use super::{Pending, Prepared};
 use crate::{ExpiredZnode, Tree};
@@ -23,7 +23,7 @@ impl Pending {
             1 => RequestKind::Single,
             _ => RequestKind::Multi,
         };
-        self.prepare_changes(tree, zxid, wall_ms, kind, |preparation| {
+        self.prepare_changes(tree, zxid, wall_ms, Author::Expiry, kind, |preparation| {
             unchanged.into_iter().try_for_each(|znode| {
                 tree.check_not_restoring(&znode.path)?;
                 preparation.delete(&znode.path, Precondition::Mzxid(znode.mzxid))

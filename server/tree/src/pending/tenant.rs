@@ -9,7 +9,7 @@ use quorate_types::limits::TENANTS_MAX;
 use quorate_types::tenant::TENANTS;
 use quorate_types::txn::RequestKind;
 use quorate_types::{
-    Acl, Caller, Code, CreateMode, Error, NodeKind, Path, Precondition, TenantChange, TenantId, TenantLimits,
+    Acl, Author, Caller, Code, CreateMode, Error, NodeKind, Path, Precondition, TenantChange, TenantId, TenantLimits,
     TenantName, TenantState, TxnOp, Zxid, path,
 };
 
@@ -242,9 +242,11 @@ impl Pending {
         let record = later.or_else(|| tree.cleanups(wall_ms).next())?;
         self.last_cleaned = Some(record.name.clone());
         let prepared =
-            self.prepare_changes(tree, zxid, wall_ms, RequestKind::DeleteTree, |preparation| match record.state {
-                TenantState::Deleting => preparation.empty_tenant(record),
-                _ => preparation.forget_tenant(&record.name),
+            self.prepare_changes(tree, zxid, wall_ms, Author::Server, RequestKind::DeleteTree, |preparation| {
+                match record.state {
+                    TenantState::Deleting => preparation.empty_tenant(record),
+                    _ => preparation.forget_tenant(&record.name),
+                }
             });
         if matches!(prepared, Prepared::Txn(_)) {
             self.tenant_cleanup = Some(zxid);

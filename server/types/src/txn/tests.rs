@@ -104,12 +104,22 @@ fn any_body() -> impl Strategy<Value = TxnBody> {
     ]
 }
 
+fn any_author() -> impl Strategy<Value = Author> {
+    prop_oneof![
+        ".{0,12}".prop_map(Author::Verified),
+        ".{0,12}".prop_map(Author::Unverified),
+        prop::sample::select(vec![Author::Anonymous, Author::Expiry, Author::Server]),
+    ]
+}
+
 fn any_txn() -> impl Strategy<Value = Txn> {
     let fingerprint = (any::<u128>(), any::<[u64; 4]>()).prop_map(|(client, [a, b, caller, operation])| {
         RequestFingerprint { id: RequestId { client, sequence: a, acknowledged_through: b }, caller, operation }
     });
-    (any::<i64>(), any::<u64>(), prop::option::of(fingerprint), any::<(u8, u64, u64)>(), any_body()).prop_map(
-        |(time_ms, session, request, (server, outbox, tag), body)| Txn {
+    let author = prop::option::of(any_author());
+    (any::<i64>(), any::<u64>(), prop::option::of(fingerprint), any::<(u8, u64, u64)>(), author, any_body()).prop_map(
+        |(time_ms, session, request, (server, outbox, tag), author, body)| Txn {
+            author,
             time_ms,
             session: SessionId(session),
             request,
@@ -157,6 +167,7 @@ fn txn_contains_the_changes_for_watch_events() {
         session: SessionId(9),
         request: None,
         route: Route::default(),
+        author: None,
         body: TxnBody::Ops {
             kind: RequestKind::Multi,
             ops: smallvec![

@@ -11,6 +11,7 @@ use quorate_storage::Completeness;
 use quorate_types::{Change, Epoch, Frame, FrameKind, Members, ServerId, Status, Txn, TxnBody, TxnOp, Zxid};
 use quorate_zab::{Configs, Lineage, Message, Promise};
 
+use super::past_trees::PastTrees;
 use super::restores::Restores;
 use super::watching::is_readable;
 use crate::sim::server::Id;
@@ -449,9 +450,9 @@ impl EnsembleHistory {
     }
 
     /// Applies the whole history to an empty tree, and compares each state with the digest of the servers' states.
-    pub(crate) fn replay(&self, restores: &Restores) -> quorate_tree::Tree {
+    pub(crate) fn replay(&self, restores: &Restores, past_trees: &mut PastTrees) -> quorate_tree::Tree {
         let mut tree = quorate_tree::Tree::new(99);
-        for zxid in &self.committed {
+        for (records_after, zxid) in (0..self.committed.len()).rev().zip(&self.committed) {
             let frame = &self.records[zxid].frame;
             match frame.kind() {
                 FrameKind::Txn => {
@@ -463,6 +464,7 @@ impl EnsembleHistory {
             if let Some(digest) = self.digests.get(zxid) {
                 assert_eq!(*digest, tree.digest(), "Digest: the history leads to another state at {zxid:?}");
             }
+            past_trees.on_replayed(&mut tree, records_after);
         }
         tree
     }

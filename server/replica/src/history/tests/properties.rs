@@ -58,10 +58,17 @@ fn any_acl() -> impl Strategy<Value = Acl> {
 fn any_change() -> impl Strategy<Value = Change> {
     let kind = prop::sample::select(vec![ChangeKind::Created, ChangeKind::Deleted, ChangeKind::DataChanged]);
     let path = "/[a-c\u{fc}\u{6f22}]{0,12}";
-    (kind, path, any_stat(), any_data(), any_data(), any_acl(), any_acl()).prop_map(
-        |(kind, path, stat, data, previous_data, acl, parent_acl)| {
+    let before = prop::option::of((0..4usize, any::<u64>(), any::<bool>(), any_stat()));
+    (kind, path, any_stat(), any_data(), any_data(), any_acl(), any_acl(), before).prop_map(
+        |(kind, path, stat, data, previous_data, acl, parent_acl, before)| {
+            let before_image = before.map(|(kind, ttl_ms, is_of_parent, before)| {
+                let ephemeral = NodeKind::Ephemeral(stat.ephemeral_owner);
+                let kind = [NodeKind::Persistent, ephemeral, NodeKind::Container, NodeKind::Ttl { ttl_ms }][kind];
+                let overwritten = if is_of_parent { OverwrittenStat::of_parent } else { OverwrittenStat::of_znode };
+                BeforeImage { kind, overwritten: overwritten(before) }
+            });
             let (zxid, index) = (Zxid::ZERO, 0);
-            Change { kind, zxid, index, path, stat, data, previous_data, acl, parent_acl }
+            Change { kind, zxid, index, path, stat, data, previous_data, acl, parent_acl, before_image }
         },
     )
 }
@@ -79,14 +86,17 @@ fn any_push() -> impl Strategy<Value = Push> {
 fn read(history: &ChangeHistory, cursor: HistoryCursor) -> Option<Vec<Change>> {
     let (mut reader, mut read) = (history.read(cursor)?, Vec::new());
     while let Some((zxid, changes)) = reader.next() {
-        for change in (0..changes.len()).map(|at| changes.get(at)) {
+        let Changes::Packed(packed) = changes else { panic!("the history has packed changes") };
+        for at in 0..changes.len() {
+            let change = changes.get(at);
+            let (_, before_image) = packed.get(at).unpack(false, false);
             let event = change.event(true, true);
             let bare = change.event(false, false);
             assert_eq!((change.kind, change.path, zxid), (event.kind, event.path.as_str(), event.zxid));
             assert_eq!(bare, quorate_types::Event { data: None, previous_data: None, ..event.clone() });
             let quorate_types::Event { kind, zxid, index, path, stat, data, previous_data } = event;
             let (acl, parent_acl) = (change.acl().clone(), change.parent_acl().clone());
-            read.push(Change { kind, zxid, index, path, stat, data, previous_data, acl, parent_acl });
+            read.push(Change { kind, zxid, index, path, stat, data, previous_data, acl, parent_acl, before_image });
         }
     }
     Some(read)
@@ -111,12 +121,12 @@ proptest! {
                     let number = |(index, change)| Change { zxid, index, ..change };
                     let changes: Vec<Change> = (0..).zip(changes).map(number).collect();
                     log.extend(changes.iter().cloned());
-                    history.push(zxid, 0, changes);
+                    history.push(TxnChanges::new(zxid, 0, changes));
                     zxid
                 }
                 Push::Gap(ahead) => {
                     let zxid = Zxid(history.end().0 + u64::from(ahead));
-                    history.push_gap(zxid);
+                    history.push_gap(zxid, 0);
                     known_after = zxid;
                     zxid
                 }

@@ -54,7 +54,7 @@ fn value_counts_as_kept_once_and_while_only_readers_have_it() {
     let last_reader = read(&world, "/b");
     let replaced = core::mem::replace(&mut world.tree, Tree::new(1));
     world.tree.inherit_values(&replaced);
-    world.watches.history_mut().push_gap(replaced.applied());
+    world.watches.history_mut().push_gap(replaced.applied(), 0);
     drop(replaced);
     assert_eq!(kept(&mut world), 20_000);
     drop((readers, last_reader));

@@ -28,7 +28,7 @@ fn replacing_the_state_ends_watches_and_streams() {
     let initial = |id| StreamWatch { send_initial: true, with_data: true, ..spec(id, Recursive, "/t") };
     world.create_watch(2, &anyone(), &initial(3));
     let streamed = (OutboxId(3), Tag(9));
-    let wanted = StreamTree { path: path("/t"), with_data: true, depth_max: u32::MAX, search: None };
+    let wanted = StreamTree { path: path("/t"), with_data: true, depth_max: u32::MAX, search: None, at: None };
     world.watches.stream_tree(&mut world.tree, streamed.0, streamed.1, &anyone(), &wanted).unwrap();
     while world.work() {}
     world.take();

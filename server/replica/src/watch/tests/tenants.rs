@@ -167,7 +167,7 @@ fn watches_outside_of_the_tenant_are_refused() {
         assert_eq!(world.take_lines(), ["1: w1 canceled NO_AUTH resume@none"], "{at}");
         let refused = world.operate(1, &caller, &persistent_recursive(at)).unwrap().unwrap_err();
         assert_eq!(refused.code(), Code::NoAuth, "{at}");
-        let request = StreamTree { path: path(at), with_data: false, depth_max: u32::MAX, search: None };
+        let request = StreamTree { path: path(at), with_data: false, depth_max: u32::MAX, search: None, at: None };
         let refused = world.watches.stream_tree(&mut world.tree, OutboxId(1), Tag(1), &caller, &request).unwrap_err();
         assert_eq!(refused.code(), Code::NoAuth, "{at}");
 
@@ -200,7 +200,7 @@ fn initial_states_and_streamed_trees_end_at_the_roots_of_tenants() {
         world.create_watch(outbox, &caller, &StreamWatch { send_initial: true, ..spec(1, scope, at) });
     }
     for (outbox, caller, at) in [(4, anyone(), "/tenants"), (5, member("a"), "/tenants/a")] {
-        let request = StreamTree { path: path(at), with_data: false, depth_max: u32::MAX, search: None };
+        let request = StreamTree { path: path(at), with_data: false, depth_max: u32::MAX, search: None, at: None };
         world.watches.stream_tree(&mut world.tree, OutboxId(outbox), Tag(9), &caller, &request).unwrap();
     }
     world.settle();
@@ -432,7 +432,7 @@ fn watches_start_again_after_a_restore_that_is_aborted_or_loses_its_leader() {
             world.decide(Update::Restore(Restore::Abort { id }));
         } else {
             world.tree.advance(Zxid(2 << 32));
-            world.watches.on_applied(&world.tree, Zxid(2 << 32), Vec::new(), &mut world.out);
+            world.watches.on_applied(&world.tree, Zxid(2 << 32), None, Vec::new(), &mut world.out);
         }
         assert!(start(&mut world).contains("w1 created"));
         assert_eq!(world.watches.take_outdated(), [OutboxId(2)]);

@@ -42,7 +42,7 @@ fn stream_to(
     caller: &Arc<Caller>,
     (at, depth_max): (&str, u32),
 ) -> Result<(), Error> {
-    let request = StreamTree { path: path(at), with_data: true, depth_max, search: None };
+    let request = StreamTree { path: path(at), with_data: true, depth_max, search: None, at: None };
     world.watches.stream_tree(&mut world.tree, OutboxId(outbox), Tag(tag), caller, &request)
 }
 

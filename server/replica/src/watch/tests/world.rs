@@ -123,10 +123,12 @@ impl World {
 
     pub(in crate::watch) fn apply(&mut self, body: TxnBody) -> Zxid {
         self.zxid = self.zxid.next();
-        let txn = Txn { time_ms: 0, session: SessionId::NONE, request: None, route: Route::default(), body };
+        let txn =
+            Txn { time_ms: 0, session: SessionId::NONE, request: None, route: Route::default(), author: None, body };
+        self.watches.history.add_tenant_restore(self.zxid, &txn, &self.tree);
         let changes = self.tree.apply(self.zxid, &txn);
         self.log.extend(changes.iter().cloned());
-        self.watches.on_applied(&self.tree, self.zxid, changes, &mut self.out);
+        self.watches.on_applied(&self.tree, self.zxid, None, changes, &mut self.out);
         self.zxid
     }
 

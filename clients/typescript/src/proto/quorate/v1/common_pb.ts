@@ -822,7 +822,7 @@ export enum ErrorReason {
   DEADLINE_EXCEEDED = 20,
 
   /**
-   * The watch history no longer includes the requested start (OUT_OF_RANGE, 410).
+   * The history does not reach back to the start of a watch, or to a tree of the past (OUT_OF_RANGE, 410).
    *
    * @generated from enum value: ERROR_REASON_COMPACTED = 21;
    */

@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file quorate/v1/znode.proto.
  */
 export const file_quorate_v1_znode: GenFile = /*@__PURE__*/
-  fileDesc("ChZxdW9yYXRlL3YxL3pub2RlLnByb3RvEgpxdW9yYXRlLnYxIoQCCg1DcmVhdGVSZXF1ZXN0EgwKBHBhdGgYASABKAkSEQoEZGF0YRgCIAEoDEgAiAEBEiQKBG1vZGUYAyABKA4yFi5xdW9yYXRlLnYxLkNyZWF0ZU1vZGUSDgoGdHRsX21zGAQgASgEEiEKA2FjbBgFIAEoCzIPLnF1b3JhdGUudjEuQWNsSAGIAQESFgoOY3JlYXRlX3BhcmVudHMYBiABKAgSEgoKa2VlcF92YWx1ZRgHIAEoCBIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gCiAEBQgcKBV9kYXRhQgYKBF9hY2xCCgoIX29wdGlvbnMiZwoOQ3JlYXRlUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIMCgRwYXRoGAIgASgJEh4KBHN0YXQYAyABKAsyEC5xdW9yYXRlLnYxLlN0YXQiWAoKR2V0UmVxdWVzdBIMCgRwYXRoGAEgASgJEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSACIAQFCCgoIX29wdGlvbnMicgoLR2V0UmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIRCgRkYXRhGAIgASgMSACIAQESHgoEc3RhdBgDIAEoCzIQLnF1b3JhdGUudjEuU3RhdEIHCgVfZGF0YSJbCg1FeGlzdHNSZXF1ZXN0EgwKBHBhdGgYASABKAkSMAoHb3B0aW9ucxgPIAEoCzIaLnF1b3JhdGUudjEuUmVxdWVzdE9wdGlvbnNIAIgBAUIKCghfb3B0aW9ucyJnCg5FeGlzdHNSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEiMKBHN0YXQYAiABKAsyEC5xdW9yYXRlLnYxLlN0YXRIAIgBAUIHCgVfc3RhdCLnAQoOU2V0RGF0YVJlcXVlc3QSDAoEcGF0aBgBIAEoCRIRCgRkYXRhGAIgASgMSAGIAQESEQoHdmVyc2lvbhgDIAEoBUgAEg8KBW16eGlkGAQgASgESAASDgoGdXBzZXJ0GAUgASgIEiEKA2FjbBgGIAEoCzIPLnF1b3JhdGUudjEuQWNsSAKIAQESMAoHb3B0aW9ucxgPIAEoCzIaLnF1b3JhdGUudjEuUmVxdWVzdE9wdGlvbnNIA4gBAUIOCgxwcmVjb25kaXRpb25CBwoFX2RhdGFCBgoEX2FjbEIKCghfb3B0aW9ucyJrCg9TZXREYXRhUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIeCgRzdGF0GAIgASgLMhAucXVvcmF0ZS52MS5TdGF0Eg8KB2NyZWF0ZWQYAyABKAgiuQEKDURlbGV0ZVJlcXVlc3QSDAoEcGF0aBgBIAEoCRIRCgd2ZXJzaW9uGAIgASgFSAASDwoFbXp4aWQYAyABKARIABIRCglyZWN1cnNpdmUYBCABKAgSFQoNcmVjdXJzaXZlX21heBgFIAEoDRIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gBiAEBQg4KDHByZWNvbmRpdGlvbkIKCghfb3B0aW9ucyJKCg5EZWxldGVSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEg8KB2RlbGV0ZWQYAiABKA0iuAEKE0xpc3RDaGlsZHJlblJlcXVlc3QSDAoEcGF0aBgBIAEoCRINCgVhZnRlchgCIAEoCRINCgVsaW1pdBgDIAEoDRIRCgl3aXRoX3N0YXQYBCABKAgSEQoJd2l0aF9kYXRhGAUgASgIEhEKCWNvbnRlbmRlchgGIAEoCRIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gAiAEBQgoKCF9vcHRpb25zIpIBChRMaXN0Q2hpbGRyZW5SZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEiMKCGNoaWxkcmVuGAIgAygLMhEucXVvcmF0ZS52MS5DaGlsZBIeCgRzdGF0GAMgASgLMhAucXVvcmF0ZS52MS5TdGF0EgwKBG1vcmUYBCABKAgiXwoFQ2hpbGQSDAoEbmFtZRgBIAEoCRIjCgRzdGF0GAIgASgLMhAucXVvcmF0ZS52MS5TdGF0SACIAQESEQoEZGF0YRgDIAEoDEgBiAEBQgcKBV9zdGF0QgcKBV9kYXRhIrwBChFTdHJlYW1UcmVlUmVxdWVzdBIMCgRwYXRoGAEgASgJEhEKCXdpdGhfZGF0YRgCIAEoCBIQCgh3aXRoX2FjbBgDIAEoCBIWCglkZXB0aF9tYXgYBCABKA1IAIgBARIQCghmb3JfY29weRgFIAEoCBIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gBiAEBQgwKCl9kZXB0aF9tYXhCCgoIX29wdGlvbnMicAoSU3RyZWFtVHJlZVJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISDAoEenhpZBgCIAEoBBIjCgVub2RlcxgDIAMoCzIULnF1b3JhdGUudjEuVHJlZU5vZGUitQEKCFRyZWVOb2RlEgwKBHBhdGgYASABKAkSHgoEc3RhdBgCIAEoCzIQLnF1b3JhdGUudjEuU3RhdBIRCgRkYXRhGAMgASgMSACIAQESIQoDYWNsGAQgASgLMg8ucXVvcmF0ZS52MS5BY2xIAYgBARIkCgRtb2RlGAUgASgOMhYucXVvcmF0ZS52MS5DcmVhdGVNb2RlEg4KBnR0bF9tcxgGIAEoBEIHCgVfZGF0YUIGCgRfYWNsIrYBCg1TZWFyY2hSZXF1ZXN0EgwKBHBhdGgYASABKAkSDAoEdGV4dBgCIAEoCRIoCgZ0YXJnZXQYAyABKA4yGC5xdW9yYXRlLnYxLlNlYXJjaFRhcmdldBISCgptYXRjaF9jYXNlGAQgASgIEg0KBWxpbWl0GAUgASgNEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSACIAQFCCgoIX29wdGlvbnMimAEKDlNlYXJjaFJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISDAoEenhpZBgCIAEoBBIoCgdtYXRjaGVzGAMgAygLMhcucXVvcmF0ZS52MS5TZWFyY2hNYXRjaBIRCgl0cnVuY2F0ZWQYBCABKAgSEgoKdW5yZWFkYWJsZRgFIAEoBCKGAQoLU2VhcmNoTWF0Y2gSDAoEcGF0aBgBIAEoCRIeCgRzdGF0GAIgASgLMhAucXVvcmF0ZS52MS5TdGF0Eg8KB2luX25hbWUYAyABKAgSFAoHZXhjZXJwdBgEIAEoDEgAiAEBEhYKDmV4Y2VycHRfb2Zmc2V0GAUgASgNQgoKCF9leGNlcnB0IsIBChJMaXN0Q2hhbmdlc1JlcXVlc3QSDAoEcGF0aBgBIAEoCRIYCgtiZWZvcmVfenhpZBgCIAEoBEgAiAEBEg0KBWxpbWl0GAMgASgNEhEKCXJlY3Vyc2l2ZRgEIAEoCBIUCgxiZWZvcmVfaW5kZXgYBSABKA0SMAoHb3B0aW9ucxgPIAEoCzIaLnF1b3JhdGUudjEuUmVxdWVzdE9wdGlvbnNIAYgBAUIOCgxfYmVmb3JlX3p4aWRCCgoIX29wdGlvbnMi6gEKE0xpc3RDaGFuZ2VzUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIiCgdjaGFuZ2VzGAIgAygLMhEucXVvcmF0ZS52MS5FdmVudBISCgpzaW5jZV96eGlkGAMgASgEEh0KEG5leHRfYmVmb3JlX3p4aWQYBCABKARIAIgBARIZChFuZXh0X2JlZm9yZV9pbmRleBgFIAEoDRIRCglyZWN1cnNpdmUYBiABKAgSEAoIdGltZXNfbXMYByADKANCEwoRX25leHRfYmVmb3JlX3p4aWQiWwoNR2V0QWNsUmVxdWVzdBIMCgRwYXRoGAEgASgJEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSACIAQFCCgoIX29wdGlvbnMidwoOR2V0QWNsUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIcCgNhY2wYAiABKAsyDy5xdW9yYXRlLnYxLkFjbBIeCgRzdGF0GAMgASgLMhAucXVvcmF0ZS52MS5TdGF0Iq4BCg1TZXRBY2xSZXF1ZXN0EgwKBHBhdGgYASABKAkSHAoDYWNsGAIgASgLMg8ucXVvcmF0ZS52MS5BY2wSEgoIYXZlcnNpb24YAyABKAVIABIPCgVtenhpZBgEIAEoBEgAEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSAGIAQFCDgoMcHJlY29uZGl0aW9uQgoKCF9vcHRpb25zIlkKDlNldEFjbFJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISHgoEc3RhdBgCIAEoCzIQLnF1b3JhdGUudjEuU3RhdCJmCgxDaGVja1JlcXVlc3QSDAoEcGF0aBgBIAEoCRIRCgd2ZXJzaW9uGAIgASgFSAASDwoFbXp4aWQYAyABKARIABIUCgpub3RfZXhpc3RzGAQgASgISABCDgoMcHJlY29uZGl0aW9uIg8KDUNoZWNrUmVzcG9uc2UifAoMTXVsdGlSZXF1ZXN0Ei4KCm9wZXJhdGlvbnMYASADKAsyGi5xdW9yYXRlLnYxLk11bHRpT3BlcmF0aW9uEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSACIAQFCCgoIX29wdGlvbnMigAIKDk11bHRpT3BlcmF0aW9uEisKBmNyZWF0ZRgBIAEoCzIZLnF1b3JhdGUudjEuQ3JlYXRlUmVxdWVzdEgAEisKBmRlbGV0ZRgCIAEoCzIZLnF1b3JhdGUudjEuRGVsZXRlUmVxdWVzdEgAEi4KCHNldF9kYXRhGAMgASgLMhoucXVvcmF0ZS52MS5TZXREYXRhUmVxdWVzdEgAEiwKB3NldF9hY2wYBCABKAsyGS5xdW9yYXRlLnYxLlNldEFjbFJlcXVlc3RIABIpCgVjaGVjaxgFIAEoCzIYLnF1b3JhdGUudjEuQ2hlY2tSZXF1ZXN0SABCCwoJb3BlcmF0aW9uInUKDU11bHRpUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIRCgljb21taXR0ZWQYAiABKAgSKAoHcmVzdWx0cxgDIAMoCzIXLnF1b3JhdGUudjEuTXVsdGlSZXN1bHQi4wMKC011bHRpUmVzdWx0EiwKBmNyZWF0ZRgBIAEoCzIaLnF1b3JhdGUudjEuQ3JlYXRlUmVzcG9uc2VIABIsCgZkZWxldGUYAiABKAsyGi5xdW9yYXRlLnYxLkRlbGV0ZVJlc3BvbnNlSAASLwoIc2V0X2RhdGEYAyABKAsyGy5xdW9yYXRlLnYxLlNldERhdGFSZXNwb25zZUgAEi0KB3NldF9hY2wYBCABKAsyGi5xdW9yYXRlLnYxLlNldEFjbFJlc3BvbnNlSAASKgoFY2hlY2sYBSABKAsyGS5xdW9yYXRlLnYxLkNoZWNrUmVzcG9uc2VIABImCgNnZXQYBiABKAsyFy5xdW9yYXRlLnYxLkdldFJlc3BvbnNlSAASLAoGZXhpc3RzGAcgASgLMhoucXVvcmF0ZS52MS5FeGlzdHNSZXNwb25zZUgAEjkKDWxpc3RfY2hpbGRyZW4YCCABKAsyIC5xdW9yYXRlLnYxLkxpc3RDaGlsZHJlblJlc3BvbnNlSAASLQoHZ2V0X2FjbBgJIAEoCzIaLnF1b3JhdGUudjEuR2V0QWNsUmVzcG9uc2VIABIiCgVlcnJvchgPIAEoCzIRLnF1b3JhdGUudjEuRXJyb3JIAEIICgZyZXN1bHQifwoQTXVsdGlSZWFkUmVxdWVzdBItCgpvcGVyYXRpb25zGAEgAygLMhkucXVvcmF0ZS52MS5SZWFkT3BlcmF0aW9uEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSACIAQFCCgoIX29wdGlvbnMi2AEKDVJlYWRPcGVyYXRpb24SJQoDZ2V0GAEgASgLMhYucXVvcmF0ZS52MS5HZXRSZXF1ZXN0SAASKwoGZXhpc3RzGAIgASgLMhkucXVvcmF0ZS52MS5FeGlzdHNSZXF1ZXN0SAASOAoNbGlzdF9jaGlsZHJlbhgDIAEoCzIfLnF1b3JhdGUudjEuTGlzdENoaWxkcmVuUmVxdWVzdEgAEiwKB2dldF9hY2wYBCABKAsyGS5xdW9yYXRlLnYxLkdldEFjbFJlcXVlc3RIAEILCglvcGVyYXRpb24iZgoRTXVsdGlSZWFkUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIoCgdyZXN1bHRzGAIgAygLMhcucXVvcmF0ZS52MS5NdWx0aVJlc3VsdCJLCgtTeW5jUmVxdWVzdBIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gAiAEBQgoKCF9vcHRpb25zIjcKDFN5bmNSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyImQKFEdldEVwaGVtZXJhbHNSZXF1ZXN0Eg4KBnByZWZpeBgBIAEoCRIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gAiAEBQgoKCF9vcHRpb25zIk8KFUdldEVwaGVtZXJhbHNSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEg0KBXBhdGhzGAIgAygJImAKEkNoZWNrQWNjZXNzUmVxdWVzdBIMCgRwYXRoGAEgASgJEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSACIAQFCCgoIX29wdGlvbnMidAoTQ2hlY2tBY2Nlc3NSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEg0KBXBlcm1zGAIgASgNEiUKB2VudHJpZXMYAyADKAsyFC5xdW9yYXRlLnYxLkFjbEVudHJ5InYKFEV4cGxhaW5BY2Nlc3NSZXF1ZXN0EgwKBHBhdGgYASABKAkSEgoKaWRlbnRpdGllcxgCIAMoCRIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gAiAEBQgoKCF9vcHRpb25zItgBChVFeHBsYWluQWNjZXNzUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchISCgppZGVudGl0aWVzGAIgAygJEg4KBnRlbmFudBgDIAEoCRIOCgZzY29wZXMYBCADKAkSEgoKb3duX3Njb3BlcxgFIAMoCRInCgZncmFudHMYBiADKAsyFy5xdW9yYXRlLnYxLkNhbGxlckdyYW50EiUKCHZlcmRpY3RzGAcgAygLMhMucXVvcmF0ZS52MS5WZXJkaWN0IlkKC0NhbGxlckdyYW50EgoKAnRvGAEgASgJEg4KBnNjb3BlcxgCIAMoCRITCgZ0ZW5hbnQYAyABKAlIAIgBARIOCgZjb3VudHMYBCABKAhCCQoHX3RlbmFudCI2CgdWZXJkaWN0Eg4KBmFjdGlvbhgBIAEoCRIOCgZyZXN1bHQYAiABKAkSCwoDd2h5GAMgASgJImUKF0NvdW50RGVzY2VuZGFudHNSZXF1ZXN0EgwKBHBhdGgYASABKAkSMAoHb3B0aW9ucxgPIAEoCzIaLnF1b3JhdGUudjEuUmVxdWVzdE9wdGlvbnNIAIgBAUIKCghfb3B0aW9ucyJSChhDb3VudERlc2NlbmRhbnRzUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchINCgVjb3VudBgCIAEoBCJrCg5HZXRTaXplUmVxdWVzdBIMCgRwYXRoGAEgASgJEg0KBWxpbWl0GAIgASgNEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSACIAQFCCgoIX29wdGlvbnMilwEKD0dldFNpemVSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEh8KBXRvdGFsGAIgASgLMhAucXVvcmF0ZS52MS5TaXplEhIKCnVucmVhZGFibGUYAyABKAQSJgoHYmlnZ2VzdBgEIAMoCzIVLnF1b3JhdGUudjEuQ2hpbGRTaXplIkAKBFNpemUSDgoGem5vZGVzGAEgASgEEhIKCmRhdGFfYnl0ZXMYAiABKAQSFAoMbWVtb3J5X2J5dGVzGAMgASgEIl8KCUNoaWxkU2l6ZRIMCgRwYXRoGAEgASgJEh4KBHNpemUYAiABKAsyEC5xdW9yYXRlLnYxLlNpemUSFgoJbW9zdGx5X2luGAMgASgJSACIAQFCDAoKX21vc3RseV9pbipeCgxTZWFyY2hUYXJnZXQSHQoZU0VBUkNIX1RBUkdFVF9VTlNQRUNJRklFRBAAEhcKE1NFQVJDSF9UQVJHRVRfTkFNRVMQARIWChJTRUFSQ0hfVEFSR0VUX0RBVEEQAjLmCgoMWm5vZGVTZXJ2aWNlEj8KBkNyZWF0ZRIZLnF1b3JhdGUudjEuQ3JlYXRlUmVxdWVzdBoaLnF1b3JhdGUudjEuQ3JlYXRlUmVzcG9uc2USNgoDR2V0EhYucXVvcmF0ZS52MS5HZXRSZXF1ZXN0GhcucXVvcmF0ZS52MS5HZXRSZXNwb25zZRI/CgZFeGlzdHMSGS5xdW9yYXRlLnYxLkV4aXN0c1JlcXVlc3QaGi5xdW9yYXRlLnYxLkV4aXN0c1Jlc3BvbnNlEkIKB1NldERhdGESGi5xdW9yYXRlLnYxLlNldERhdGFSZXF1ZXN0GhsucXVvcmF0ZS52MS5TZXREYXRhUmVzcG9uc2USPwoGRGVsZXRlEhkucXVvcmF0ZS52MS5EZWxldGVSZXF1ZXN0GhoucXVvcmF0ZS52MS5EZWxldGVSZXNwb25zZRJRCgxMaXN0Q2hpbGRyZW4SHy5xdW9yYXRlLnYxLkxpc3RDaGlsZHJlblJlcXVlc3QaIC5xdW9yYXRlLnYxLkxpc3RDaGlsZHJlblJlc3BvbnNlEk0KClN0cmVhbVRyZWUSHS5xdW9yYXRlLnYxLlN0cmVhbVRyZWVSZXF1ZXN0Gh4ucXVvcmF0ZS52MS5TdHJlYW1UcmVlUmVzcG9uc2UwARJBCgZTZWFyY2gSGS5xdW9yYXRlLnYxLlNlYXJjaFJlcXVlc3QaGi5xdW9yYXRlLnYxLlNlYXJjaFJlc3BvbnNlMAESTgoLTGlzdENoYW5nZXMSHi5xdW9yYXRlLnYxLkxpc3RDaGFuZ2VzUmVxdWVzdBofLnF1b3JhdGUudjEuTGlzdENoYW5nZXNSZXNwb25zZRI/CgZHZXRBY2wSGS5xdW9yYXRlLnYxLkdldEFjbFJlcXVlc3QaGi5xdW9yYXRlLnYxLkdldEFjbFJlc3BvbnNlEj8KBlNldEFjbBIZLnF1b3JhdGUudjEuU2V0QWNsUmVxdWVzdBoaLnF1b3JhdGUudjEuU2V0QWNsUmVzcG9uc2USPAoFTXVsdGkSGC5xdW9yYXRlLnYxLk11bHRpUmVxdWVzdBoZLnF1b3JhdGUudjEuTXVsdGlSZXNwb25zZRJICglNdWx0aVJlYWQSHC5xdW9yYXRlLnYxLk11bHRpUmVhZFJlcXVlc3QaHS5xdW9yYXRlLnYxLk11bHRpUmVhZFJlc3BvbnNlEjkKBFN5bmMSFy5xdW9yYXRlLnYxLlN5bmNSZXF1ZXN0GhgucXVvcmF0ZS52MS5TeW5jUmVzcG9uc2USVAoNR2V0RXBoZW1lcmFscxIgLnF1b3JhdGUudjEuR2V0RXBoZW1lcmFsc1JlcXVlc3QaIS5xdW9yYXRlLnYxLkdldEVwaGVtZXJhbHNSZXNwb25zZRJOCgtDaGVja0FjY2VzcxIeLnF1b3JhdGUudjEuQ2hlY2tBY2Nlc3NSZXF1ZXN0Gh8ucXVvcmF0ZS52MS5DaGVja0FjY2Vzc1Jlc3BvbnNlElQKDUV4cGxhaW5BY2Nlc3MSIC5xdW9yYXRlLnYxLkV4cGxhaW5BY2Nlc3NSZXF1ZXN0GiEucXVvcmF0ZS52MS5FeHBsYWluQWNjZXNzUmVzcG9uc2USXQoQQ291bnREZXNjZW5kYW50cxIjLnF1b3JhdGUudjEuQ291bnREZXNjZW5kYW50c1JlcXVlc3QaJC5xdW9yYXRlLnYxLkNvdW50RGVzY2VuZGFudHNSZXNwb25zZRJCCgdHZXRTaXplEhoucXVvcmF0ZS52MS5HZXRTaXplUmVxdWVzdBobLnF1b3JhdGUudjEuR2V0U2l6ZVJlc3BvbnNlQjFaL2dpdGh1Yi5jb20vcXVvcmF0ZS9xdW9yYXRlL2NsaWVudHMvZ28vcXVvcmF0ZXBiYgZwcm90bzM", [file_quorate_v1_common, file_quorate_v1_watch]);
+  fileDesc("ChZxdW9yYXRlL3YxL3pub2RlLnByb3RvEgpxdW9yYXRlLnYxIoQCCg1DcmVhdGVSZXF1ZXN0EgwKBHBhdGgYASABKAkSEQoEZGF0YRgCIAEoDEgAiAEBEiQKBG1vZGUYAyABKA4yFi5xdW9yYXRlLnYxLkNyZWF0ZU1vZGUSDgoGdHRsX21zGAQgASgEEiEKA2FjbBgFIAEoCzIPLnF1b3JhdGUudjEuQWNsSAGIAQESFgoOY3JlYXRlX3BhcmVudHMYBiABKAgSEgoKa2VlcF92YWx1ZRgHIAEoCBIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gCiAEBQgcKBV9kYXRhQgYKBF9hY2xCCgoIX29wdGlvbnMiZwoOQ3JlYXRlUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIMCgRwYXRoGAIgASgJEh4KBHN0YXQYAyABKAsyEC5xdW9yYXRlLnYxLlN0YXQiWAoKR2V0UmVxdWVzdBIMCgRwYXRoGAEgASgJEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSACIAQFCCgoIX29wdGlvbnMicgoLR2V0UmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIRCgRkYXRhGAIgASgMSACIAQESHgoEc3RhdBgDIAEoCzIQLnF1b3JhdGUudjEuU3RhdEIHCgVfZGF0YSJbCg1FeGlzdHNSZXF1ZXN0EgwKBHBhdGgYASABKAkSMAoHb3B0aW9ucxgPIAEoCzIaLnF1b3JhdGUudjEuUmVxdWVzdE9wdGlvbnNIAIgBAUIKCghfb3B0aW9ucyJnCg5FeGlzdHNSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEiMKBHN0YXQYAiABKAsyEC5xdW9yYXRlLnYxLlN0YXRIAIgBAUIHCgVfc3RhdCLnAQoOU2V0RGF0YVJlcXVlc3QSDAoEcGF0aBgBIAEoCRIRCgRkYXRhGAIgASgMSAGIAQESEQoHdmVyc2lvbhgDIAEoBUgAEg8KBW16eGlkGAQgASgESAASDgoGdXBzZXJ0GAUgASgIEiEKA2FjbBgGIAEoCzIPLnF1b3JhdGUudjEuQWNsSAKIAQESMAoHb3B0aW9ucxgPIAEoCzIaLnF1b3JhdGUudjEuUmVxdWVzdE9wdGlvbnNIA4gBAUIOCgxwcmVjb25kaXRpb25CBwoFX2RhdGFCBgoEX2FjbEIKCghfb3B0aW9ucyJrCg9TZXREYXRhUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIeCgRzdGF0GAIgASgLMhAucXVvcmF0ZS52MS5TdGF0Eg8KB2NyZWF0ZWQYAyABKAgiuQEKDURlbGV0ZVJlcXVlc3QSDAoEcGF0aBgBIAEoCRIRCgd2ZXJzaW9uGAIgASgFSAASDwoFbXp4aWQYAyABKARIABIRCglyZWN1cnNpdmUYBCABKAgSFQoNcmVjdXJzaXZlX21heBgFIAEoDRIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gBiAEBQg4KDHByZWNvbmRpdGlvbkIKCghfb3B0aW9ucyJKCg5EZWxldGVSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEg8KB2RlbGV0ZWQYAiABKA0iuAEKE0xpc3RDaGlsZHJlblJlcXVlc3QSDAoEcGF0aBgBIAEoCRINCgVhZnRlchgCIAEoCRINCgVsaW1pdBgDIAEoDRIRCgl3aXRoX3N0YXQYBCABKAgSEQoJd2l0aF9kYXRhGAUgASgIEhEKCWNvbnRlbmRlchgGIAEoCRIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gAiAEBQgoKCF9vcHRpb25zIpIBChRMaXN0Q2hpbGRyZW5SZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEiMKCGNoaWxkcmVuGAIgAygLMhEucXVvcmF0ZS52MS5DaGlsZBIeCgRzdGF0GAMgASgLMhAucXVvcmF0ZS52MS5TdGF0EgwKBG1vcmUYBCABKAgiXwoFQ2hpbGQSDAoEbmFtZRgBIAEoCRIjCgRzdGF0GAIgASgLMhAucXVvcmF0ZS52MS5TdGF0SACIAQESEQoEZGF0YRgDIAEoDEgBiAEBQgcKBV9zdGF0QgcKBV9kYXRhIusBChFTdHJlYW1UcmVlUmVxdWVzdBIMCgRwYXRoGAEgASgJEhEKCXdpdGhfZGF0YRgCIAEoCBIQCgh3aXRoX2FjbBgDIAEoCBIWCglkZXB0aF9tYXgYBCABKA1IAYgBARIQCghmb3JfY29weRgFIAEoCBIRCgdhdF96eGlkGAYgASgESAASFAoKYXRfdGltZV9tcxgHIAEoA0gAEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSAKIAQFCBAoCYXRCDAoKX2RlcHRoX21heEIKCghfb3B0aW9ucyKfAQoSU3RyZWFtVHJlZVJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISDAoEenhpZBgCIAEoBBIjCgVub2RlcxgDIAMoCzIULnF1b3JhdGUudjEuVHJlZU5vZGUSEQoHYXRfenhpZBgEIAEoBEgAEhQKCmF0X3RpbWVfbXMYBSABKANIAEIECgJhdCK1AQoIVHJlZU5vZGUSDAoEcGF0aBgBIAEoCRIeCgRzdGF0GAIgASgLMhAucXVvcmF0ZS52MS5TdGF0EhEKBGRhdGEYAyABKAxIAIgBARIhCgNhY2wYBCABKAsyDy5xdW9yYXRlLnYxLkFjbEgBiAEBEiQKBG1vZGUYBSABKA4yFi5xdW9yYXRlLnYxLkNyZWF0ZU1vZGUSDgoGdHRsX21zGAYgASgEQgcKBV9kYXRhQgYKBF9hY2witgEKDVNlYXJjaFJlcXVlc3QSDAoEcGF0aBgBIAEoCRIMCgR0ZXh0GAIgASgJEigKBnRhcmdldBgDIAEoDjIYLnF1b3JhdGUudjEuU2VhcmNoVGFyZ2V0EhIKCm1hdGNoX2Nhc2UYBCABKAgSDQoFbGltaXQYBSABKA0SMAoHb3B0aW9ucxgPIAEoCzIaLnF1b3JhdGUudjEuUmVxdWVzdE9wdGlvbnNIAIgBAUIKCghfb3B0aW9ucyKYAQoOU2VhcmNoUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIMCgR6eGlkGAIgASgEEigKB21hdGNoZXMYAyADKAsyFy5xdW9yYXRlLnYxLlNlYXJjaE1hdGNoEhEKCXRydW5jYXRlZBgEIAEoCBISCgp1bnJlYWRhYmxlGAUgASgEIoYBCgtTZWFyY2hNYXRjaBIMCgRwYXRoGAEgASgJEh4KBHN0YXQYAiABKAsyEC5xdW9yYXRlLnYxLlN0YXQSDwoHaW5fbmFtZRgDIAEoCBIUCgdleGNlcnB0GAQgASgMSACIAQESFgoOZXhjZXJwdF9vZmZzZXQYBSABKA1CCgoIX2V4Y2VycHQiwgEKEkxpc3RDaGFuZ2VzUmVxdWVzdBIMCgRwYXRoGAEgASgJEhgKC2JlZm9yZV96eGlkGAIgASgESACIAQESDQoFbGltaXQYAyABKA0SEQoJcmVjdXJzaXZlGAQgASgIEhQKDGJlZm9yZV9pbmRleBgFIAEoDRIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gBiAEBQg4KDF9iZWZvcmVfenhpZEIKCghfb3B0aW9ucyK2AgoTTGlzdENoYW5nZXNSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEiIKB2NoYW5nZXMYAiADKAsyES5xdW9yYXRlLnYxLkV2ZW50EhIKCnNpbmNlX3p4aWQYAyABKAQSHQoQbmV4dF9iZWZvcmVfenhpZBgEIAEoBEgAiAEBEhkKEW5leHRfYmVmb3JlX2luZGV4GAUgASgNEhEKCXJlY3Vyc2l2ZRgGIAEoCBIQCgh0aW1lc19tcxgHIAMoAxIjCgdhdXRob3JzGAggAygLMhIucXVvcmF0ZS52MS5BdXRob3ISJQoFbW9kZXMYCSADKA4yFi5xdW9yYXRlLnYxLkNyZWF0ZU1vZGVCEwoRX25leHRfYmVmb3JlX3p4aWQiQAoGQXV0aG9yEiQKBGtpbmQYASABKA4yFi5xdW9yYXRlLnYxLkF1dGhvcktpbmQSEAoIaWRlbnRpdHkYAiABKAkiWwoNR2V0QWNsUmVxdWVzdBIMCgRwYXRoGAEgASgJEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSACIAQFCCgoIX29wdGlvbnMidwoOR2V0QWNsUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIcCgNhY2wYAiABKAsyDy5xdW9yYXRlLnYxLkFjbBIeCgRzdGF0GAMgASgLMhAucXVvcmF0ZS52MS5TdGF0Iq4BCg1TZXRBY2xSZXF1ZXN0EgwKBHBhdGgYASABKAkSHAoDYWNsGAIgASgLMg8ucXVvcmF0ZS52MS5BY2wSEgoIYXZlcnNpb24YAyABKAVIABIPCgVtenhpZBgEIAEoBEgAEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSAGIAQFCDgoMcHJlY29uZGl0aW9uQgoKCF9vcHRpb25zIlkKDlNldEFjbFJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISHgoEc3RhdBgCIAEoCzIQLnF1b3JhdGUudjEuU3RhdCJmCgxDaGVja1JlcXVlc3QSDAoEcGF0aBgBIAEoCRIRCgd2ZXJzaW9uGAIgASgFSAASDwoFbXp4aWQYAyABKARIABIUCgpub3RfZXhpc3RzGAQgASgISABCDgoMcHJlY29uZGl0aW9uIg8KDUNoZWNrUmVzcG9uc2UifAoMTXVsdGlSZXF1ZXN0Ei4KCm9wZXJhdGlvbnMYASADKAsyGi5xdW9yYXRlLnYxLk11bHRpT3BlcmF0aW9uEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSACIAQFCCgoIX29wdGlvbnMigAIKDk11bHRpT3BlcmF0aW9uEisKBmNyZWF0ZRgBIAEoCzIZLnF1b3JhdGUudjEuQ3JlYXRlUmVxdWVzdEgAEisKBmRlbGV0ZRgCIAEoCzIZLnF1b3JhdGUudjEuRGVsZXRlUmVxdWVzdEgAEi4KCHNldF9kYXRhGAMgASgLMhoucXVvcmF0ZS52MS5TZXREYXRhUmVxdWVzdEgAEiwKB3NldF9hY2wYBCABKAsyGS5xdW9yYXRlLnYxLlNldEFjbFJlcXVlc3RIABIpCgVjaGVjaxgFIAEoCzIYLnF1b3JhdGUudjEuQ2hlY2tSZXF1ZXN0SABCCwoJb3BlcmF0aW9uInUKDU11bHRpUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIRCgljb21taXR0ZWQYAiABKAgSKAoHcmVzdWx0cxgDIAMoCzIXLnF1b3JhdGUudjEuTXVsdGlSZXN1bHQi4wMKC011bHRpUmVzdWx0EiwKBmNyZWF0ZRgBIAEoCzIaLnF1b3JhdGUudjEuQ3JlYXRlUmVzcG9uc2VIABIsCgZkZWxldGUYAiABKAsyGi5xdW9yYXRlLnYxLkRlbGV0ZVJlc3BvbnNlSAASLwoIc2V0X2RhdGEYAyABKAsyGy5xdW9yYXRlLnYxLlNldERhdGFSZXNwb25zZUgAEi0KB3NldF9hY2wYBCABKAsyGi5xdW9yYXRlLnYxLlNldEFjbFJlc3BvbnNlSAASKgoFY2hlY2sYBSABKAsyGS5xdW9yYXRlLnYxLkNoZWNrUmVzcG9uc2VIABImCgNnZXQYBiABKAsyFy5xdW9yYXRlLnYxLkdldFJlc3BvbnNlSAASLAoGZXhpc3RzGAcgASgLMhoucXVvcmF0ZS52MS5FeGlzdHNSZXNwb25zZUgAEjkKDWxpc3RfY2hpbGRyZW4YCCABKAsyIC5xdW9yYXRlLnYxLkxpc3RDaGlsZHJlblJlc3BvbnNlSAASLQoHZ2V0X2FjbBgJIAEoCzIaLnF1b3JhdGUudjEuR2V0QWNsUmVzcG9uc2VIABIiCgVlcnJvchgPIAEoCzIRLnF1b3JhdGUudjEuRXJyb3JIAEIICgZyZXN1bHQifwoQTXVsdGlSZWFkUmVxdWVzdBItCgpvcGVyYXRpb25zGAEgAygLMhkucXVvcmF0ZS52MS5SZWFkT3BlcmF0aW9uEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSACIAQFCCgoIX29wdGlvbnMi2AEKDVJlYWRPcGVyYXRpb24SJQoDZ2V0GAEgASgLMhYucXVvcmF0ZS52MS5HZXRSZXF1ZXN0SAASKwoGZXhpc3RzGAIgASgLMhkucXVvcmF0ZS52MS5FeGlzdHNSZXF1ZXN0SAASOAoNbGlzdF9jaGlsZHJlbhgDIAEoCzIfLnF1b3JhdGUudjEuTGlzdENoaWxkcmVuUmVxdWVzdEgAEiwKB2dldF9hY2wYBCABKAsyGS5xdW9yYXRlLnYxLkdldEFjbFJlcXVlc3RIAEILCglvcGVyYXRpb24iZgoRTXVsdGlSZWFkUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIoCgdyZXN1bHRzGAIgAygLMhcucXVvcmF0ZS52MS5NdWx0aVJlc3VsdCJLCgtTeW5jUmVxdWVzdBIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gAiAEBQgoKCF9vcHRpb25zIjcKDFN5bmNSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyImQKFEdldEVwaGVtZXJhbHNSZXF1ZXN0Eg4KBnByZWZpeBgBIAEoCRIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gAiAEBQgoKCF9vcHRpb25zIk8KFUdldEVwaGVtZXJhbHNSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEg0KBXBhdGhzGAIgAygJImAKEkNoZWNrQWNjZXNzUmVxdWVzdBIMCgRwYXRoGAEgASgJEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSACIAQFCCgoIX29wdGlvbnMidAoTQ2hlY2tBY2Nlc3NSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEg0KBXBlcm1zGAIgASgNEiUKB2VudHJpZXMYAyADKAsyFC5xdW9yYXRlLnYxLkFjbEVudHJ5InYKFEV4cGxhaW5BY2Nlc3NSZXF1ZXN0EgwKBHBhdGgYASABKAkSEgoKaWRlbnRpdGllcxgCIAMoCRIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gAiAEBQgoKCF9vcHRpb25zItgBChVFeHBsYWluQWNjZXNzUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchISCgppZGVudGl0aWVzGAIgAygJEg4KBnRlbmFudBgDIAEoCRIOCgZzY29wZXMYBCADKAkSEgoKb3duX3Njb3BlcxgFIAMoCRInCgZncmFudHMYBiADKAsyFy5xdW9yYXRlLnYxLkNhbGxlckdyYW50EiUKCHZlcmRpY3RzGAcgAygLMhMucXVvcmF0ZS52MS5WZXJkaWN0IlkKC0NhbGxlckdyYW50EgoKAnRvGAEgASgJEg4KBnNjb3BlcxgCIAMoCRITCgZ0ZW5hbnQYAyABKAlIAIgBARIOCgZjb3VudHMYBCABKAhCCQoHX3RlbmFudCI2CgdWZXJkaWN0Eg4KBmFjdGlvbhgBIAEoCRIOCgZyZXN1bHQYAiABKAkSCwoDd2h5GAMgASgJImUKF0NvdW50RGVzY2VuZGFudHNSZXF1ZXN0EgwKBHBhdGgYASABKAkSMAoHb3B0aW9ucxgPIAEoCzIaLnF1b3JhdGUudjEuUmVxdWVzdE9wdGlvbnNIAIgBAUIKCghfb3B0aW9ucyJSChhDb3VudERlc2NlbmRhbnRzUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchINCgVjb3VudBgCIAEoBCJrCg5HZXRTaXplUmVxdWVzdBIMCgRwYXRoGAEgASgJEg0KBWxpbWl0GAIgASgNEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSACIAQFCCgoIX29wdGlvbnMilwEKD0dldFNpemVSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEh8KBXRvdGFsGAIgASgLMhAucXVvcmF0ZS52MS5TaXplEhIKCnVucmVhZGFibGUYAyABKAQSJgoHYmlnZ2VzdBgEIAMoCzIVLnF1b3JhdGUudjEuQ2hpbGRTaXplIkAKBFNpemUSDgoGem5vZGVzGAEgASgEEhIKCmRhdGFfYnl0ZXMYAiABKAQSFAoMbWVtb3J5X2J5dGVzGAMgASgEIl8KCUNoaWxkU2l6ZRIMCgRwYXRoGAEgASgJEh4KBHNpemUYAiABKAsyEC5xdW9yYXRlLnYxLlNpemUSFgoJbW9zdGx5X2luGAMgASgJSACIAQFCDAoKX21vc3RseV9pbipeCgxTZWFyY2hUYXJnZXQSHQoZU0VBUkNIX1RBUkdFVF9VTlNQRUNJRklFRBAAEhcKE1NFQVJDSF9UQVJHRVRfTkFNRVMQARIWChJTRUFSQ0hfVEFSR0VUX0RBVEEQAiqqAQoKQXV0aG9yS2luZBIbChdBVVRIT1JfS0lORF9VTlNQRUNJRklFRBAAEhgKFEFVVEhPUl9LSU5EX1ZFUklGSUVEEAESGgoWQVVUSE9SX0tJTkRfVU5WRVJJRklFRBACEhkKFUFVVEhPUl9LSU5EX0FOT05ZTU9VUxADEhYKEkFVVEhPUl9LSU5EX0VYUElSWRAEEhYKEkFVVEhPUl9LSU5EX1NFUlZFUhAFMuYKCgxabm9kZVNlcnZpY2USPwoGQ3JlYXRlEhkucXVvcmF0ZS52MS5DcmVhdGVSZXF1ZXN0GhoucXVvcmF0ZS52MS5DcmVhdGVSZXNwb25zZRI2CgNHZXQSFi5xdW9yYXRlLnYxLkdldFJlcXVlc3QaFy5xdW9yYXRlLnYxLkdldFJlc3BvbnNlEj8KBkV4aXN0cxIZLnF1b3JhdGUudjEuRXhpc3RzUmVxdWVzdBoaLnF1b3JhdGUudjEuRXhpc3RzUmVzcG9uc2USQgoHU2V0RGF0YRIaLnF1b3JhdGUudjEuU2V0RGF0YVJlcXVlc3QaGy5xdW9yYXRlLnYxLlNldERhdGFSZXNwb25zZRI/CgZEZWxldGUSGS5xdW9yYXRlLnYxLkRlbGV0ZVJlcXVlc3QaGi5xdW9yYXRlLnYxLkRlbGV0ZVJlc3BvbnNlElEKDExpc3RDaGlsZHJlbhIfLnF1b3JhdGUudjEuTGlzdENoaWxkcmVuUmVxdWVzdBogLnF1b3JhdGUudjEuTGlzdENoaWxkcmVuUmVzcG9uc2USTQoKU3RyZWFtVHJlZRIdLnF1b3JhdGUudjEuU3RyZWFtVHJlZVJlcXVlc3QaHi5xdW9yYXRlLnYxLlN0cmVhbVRyZWVSZXNwb25zZTABEkEKBlNlYXJjaBIZLnF1b3JhdGUudjEuU2VhcmNoUmVxdWVzdBoaLnF1b3JhdGUudjEuU2VhcmNoUmVzcG9uc2UwARJOCgtMaXN0Q2hhbmdlcxIeLnF1b3JhdGUudjEuTGlzdENoYW5nZXNSZXF1ZXN0Gh8ucXVvcmF0ZS52MS5MaXN0Q2hhbmdlc1Jlc3BvbnNlEj8KBkdldEFjbBIZLnF1b3JhdGUudjEuR2V0QWNsUmVxdWVzdBoaLnF1b3JhdGUudjEuR2V0QWNsUmVzcG9uc2USPwoGU2V0QWNsEhkucXVvcmF0ZS52MS5TZXRBY2xSZXF1ZXN0GhoucXVvcmF0ZS52MS5TZXRBY2xSZXNwb25zZRI8CgVNdWx0aRIYLnF1b3JhdGUudjEuTXVsdGlSZXF1ZXN0GhkucXVvcmF0ZS52MS5NdWx0aVJlc3BvbnNlEkgKCU11bHRpUmVhZBIcLnF1b3JhdGUudjEuTXVsdGlSZWFkUmVxdWVzdBodLnF1b3JhdGUudjEuTXVsdGlSZWFkUmVzcG9uc2USOQoEU3luYxIXLnF1b3JhdGUudjEuU3luY1JlcXVlc3QaGC5xdW9yYXRlLnYxLlN5bmNSZXNwb25zZRJUCg1HZXRFcGhlbWVyYWxzEiAucXVvcmF0ZS52MS5HZXRFcGhlbWVyYWxzUmVxdWVzdBohLnF1b3JhdGUudjEuR2V0RXBoZW1lcmFsc1Jlc3BvbnNlEk4KC0NoZWNrQWNjZXNzEh4ucXVvcmF0ZS52MS5DaGVja0FjY2Vzc1JlcXVlc3QaHy5xdW9yYXRlLnYxLkNoZWNrQWNjZXNzUmVzcG9uc2USVAoNRXhwbGFpbkFjY2VzcxIgLnF1b3JhdGUudjEuRXhwbGFpbkFjY2Vzc1JlcXVlc3QaIS5xdW9yYXRlLnYxLkV4cGxhaW5BY2Nlc3NSZXNwb25zZRJdChBDb3VudERlc2NlbmRhbnRzEiMucXVvcmF0ZS52MS5Db3VudERlc2NlbmRhbnRzUmVxdWVzdBokLnF1b3JhdGUudjEuQ291bnREZXNjZW5kYW50c1Jlc3BvbnNlEkIKB0dldFNpemUSGi5xdW9yYXRlLnYxLkdldFNpemVSZXF1ZXN0GhsucXVvcmF0ZS52MS5HZXRTaXplUmVzcG9uc2VCMVovZ2l0aHViLmNvbS9xdW9yYXRlL3F1b3JhdGUvY2xpZW50cy9nby9xdW9yYXRlcGJiBnByb3RvMw", [file_quorate_v1_common, file_quorate_v1_watch]);
 
 /**
  * See ZnodeService.Create.
@@ -629,6 +629,34 @@ export type StreamTreeRequest = Message<"quorate.v1.StreamTreeRequest"> & {
   forCopy: boolean;
 
   /**
+   * Stream the tree as it was. The caller gets the znodes that it could read then and may read now. The call fails with
+   * COMPACTED if the server's history does not reach back that far. Default: the present tree.
+   *
+   * Servers up to 0.1.5 ignore this, and answer for the present. So accept neither znodes nor the error NO_NODE unless
+   * the first response repeats this field.
+   *
+   * @generated from oneof quorate.v1.StreamTreeRequest.at
+   */
+  at: {
+    /**
+     * The state with all txns up to and including this zxid.
+     *
+     * @generated from field: uint64 at_zxid = 6;
+     */
+    value: bigint;
+    case: "atZxid";
+  } | {
+    /**
+     * The state after the last txn whose time on the leader's clock is not later than this, in milliseconds since the
+     * Unix epoch.
+     *
+     * @generated from field: int64 at_time_ms = 7;
+     */
+    value: bigint;
+    case: "atTimeMs";
+  } | { case: undefined; value?: undefined };
+
+  /**
    * Default: none.
    *
    * @generated from field: optional quorate.v1.RequestOptions options = 15;
@@ -670,6 +698,30 @@ export type StreamTreeResponse = Message<"quorate.v1.StreamTreeResponse"> & {
    * @generated from field: repeated quorate.v1.TreeNode nodes = 3;
    */
   nodes: TreeNode[];
+
+  /**
+   * The field `at` of the request, as the confirmation that this is a tree of the past. If the root did not exist then,
+   * one response without znodes comes before the error NO_NODE.
+   *
+   * @generated from oneof quorate.v1.StreamTreeResponse.at
+   */
+  at: {
+    /**
+     * As in the request.
+     *
+     * @generated from field: uint64 at_zxid = 4;
+     */
+    value: bigint;
+    case: "atZxid";
+  } | {
+    /**
+     * As in the request.
+     *
+     * @generated from field: int64 at_time_ms = 5;
+     */
+    value: bigint;
+    case: "atTimeMs";
+  } | { case: undefined; value?: undefined };
 };
 
 /**
@@ -1004,6 +1056,22 @@ export type ListChangesResponse = Message<"quorate.v1.ListChangesResponse"> & {
    * @generated from field: repeated int64 times_ms = 7;
    */
   timesMs: bigint[];
+
+  /**
+   * For each of `changes`, who has made its txn. Servers up to 0.1.5 send none.
+   *
+   * @generated from field: repeated quorate.v1.Author authors = 8;
+   */
+  authors: Author[];
+
+  /**
+   * For each of `changes`, the kind of its znode; never a sequential mode. UNSPECIFIED if the server has read the change
+   * from its log at its start. A container with `keep_value` is PERSISTENT if it has data before or after the change.
+   * Servers up to 0.1.5 send none.
+   *
+   * @generated from field: repeated quorate.v1.CreateMode modes = 9;
+   */
+  modes: CreateMode[];
 };
 
 /**
@@ -1012,6 +1080,34 @@ export type ListChangesResponse = Message<"quorate.v1.ListChangesResponse"> & {
  */
 export const ListChangesResponseSchema: GenMessage<ListChangesResponse> = /*@__PURE__*/
   messageDesc(file_quorate_v1_znode, 20);
+
+/**
+ * Who has made a txn.
+ *
+ * @generated from message quorate.v1.Author
+ */
+export type Author = Message<"quorate.v1.Author"> & {
+  /**
+   * What is known about the author.
+   *
+   * @generated from field: quorate.v1.AuthorKind kind = 1;
+   */
+  kind: AuthorKind;
+
+  /**
+   * For VERIFIED and UNVERIFIED: the identity, as `SCHEME:ID`. It contains no secret, and no hash of one.
+   *
+   * @generated from field: string identity = 2;
+   */
+  identity: string;
+};
+
+/**
+ * Describes the message quorate.v1.Author.
+ * Use `create(AuthorSchema)` to create a new message.
+ */
+export const AuthorSchema: GenMessage<Author> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_znode, 21);
 
 /**
  * See ZnodeService.GetAcl.
@@ -1039,7 +1135,7 @@ export type GetAclRequest = Message<"quorate.v1.GetAclRequest"> & {
  * Use `create(GetAclRequestSchema)` to create a new message.
  */
 export const GetAclRequestSchema: GenMessage<GetAclRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 21);
+  messageDesc(file_quorate_v1_znode, 22);
 
 /**
  * See ZnodeService.GetAcl.
@@ -1074,7 +1170,7 @@ export type GetAclResponse = Message<"quorate.v1.GetAclResponse"> & {
  * Use `create(GetAclResponseSchema)` to create a new message.
  */
 export const GetAclResponseSchema: GenMessage<GetAclResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 22);
+  messageDesc(file_quorate_v1_znode, 23);
 
 /**
  * See ZnodeService.SetAcl.
@@ -1132,7 +1228,7 @@ export type SetAclRequest = Message<"quorate.v1.SetAclRequest"> & {
  * Use `create(SetAclRequestSchema)` to create a new message.
  */
 export const SetAclRequestSchema: GenMessage<SetAclRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 23);
+  messageDesc(file_quorate_v1_znode, 24);
 
 /**
  * See ZnodeService.SetAcl.
@@ -1160,7 +1256,7 @@ export type SetAclResponse = Message<"quorate.v1.SetAclResponse"> & {
  * Use `create(SetAclResponseSchema)` to create a new message.
  */
 export const SetAclResponseSchema: GenMessage<SetAclResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 24);
+  messageDesc(file_quorate_v1_znode, 25);
 
 /**
  * A condition in a Multi. If the condition does not hold, the Multi is not applied.
@@ -1212,7 +1308,7 @@ export type CheckRequest = Message<"quorate.v1.CheckRequest"> & {
  * Use `create(CheckRequestSchema)` to create a new message.
  */
 export const CheckRequestSchema: GenMessage<CheckRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 25);
+  messageDesc(file_quorate_v1_znode, 26);
 
 /**
  * The result of a condition that holds.
@@ -1227,7 +1323,7 @@ export type CheckResponse = Message<"quorate.v1.CheckResponse"> & {
  * Use `create(CheckResponseSchema)` to create a new message.
  */
 export const CheckResponseSchema: GenMessage<CheckResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 26);
+  messageDesc(file_quorate_v1_znode, 27);
 
 /**
  * See ZnodeService.Multi.
@@ -1255,7 +1351,7 @@ export type MultiRequest = Message<"quorate.v1.MultiRequest"> & {
  * Use `create(MultiRequestSchema)` to create a new message.
  */
 export const MultiRequestSchema: GenMessage<MultiRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 27);
+  messageDesc(file_quorate_v1_znode, 28);
 
 /**
  * One operation of a Multi.
@@ -1316,7 +1412,7 @@ export type MultiOperation = Message<"quorate.v1.MultiOperation"> & {
  * Use `create(MultiOperationSchema)` to create a new message.
  */
 export const MultiOperationSchema: GenMessage<MultiOperation> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 28);
+  messageDesc(file_quorate_v1_znode, 29);
 
 /**
  * See ZnodeService.Multi.
@@ -1351,7 +1447,7 @@ export type MultiResponse = Message<"quorate.v1.MultiResponse"> & {
  * Use `create(MultiResponseSchema)` to create a new message.
  */
 export const MultiResponseSchema: GenMessage<MultiResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 29);
+  messageDesc(file_quorate_v1_znode, 30);
 
 /**
  * The result of one operation of a Multi or a MultiRead.
@@ -1452,7 +1548,7 @@ export type MultiResult = Message<"quorate.v1.MultiResult"> & {
  * Use `create(MultiResultSchema)` to create a new message.
  */
 export const MultiResultSchema: GenMessage<MultiResult> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 30);
+  messageDesc(file_quorate_v1_znode, 31);
 
 /**
  * See ZnodeService.MultiRead.
@@ -1480,7 +1576,7 @@ export type MultiReadRequest = Message<"quorate.v1.MultiReadRequest"> & {
  * Use `create(MultiReadRequestSchema)` to create a new message.
  */
 export const MultiReadRequestSchema: GenMessage<MultiReadRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 31);
+  messageDesc(file_quorate_v1_znode, 32);
 
 /**
  * One read of a MultiRead.
@@ -1533,7 +1629,7 @@ export type ReadOperation = Message<"quorate.v1.ReadOperation"> & {
  * Use `create(ReadOperationSchema)` to create a new message.
  */
 export const ReadOperationSchema: GenMessage<ReadOperation> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 32);
+  messageDesc(file_quorate_v1_znode, 33);
 
 /**
  * See ZnodeService.MultiRead.
@@ -1561,7 +1657,7 @@ export type MultiReadResponse = Message<"quorate.v1.MultiReadResponse"> & {
  * Use `create(MultiReadResponseSchema)` to create a new message.
  */
 export const MultiReadResponseSchema: GenMessage<MultiReadResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 33);
+  messageDesc(file_quorate_v1_znode, 34);
 
 /**
  * See ZnodeService.Sync.
@@ -1582,7 +1678,7 @@ export type SyncRequest = Message<"quorate.v1.SyncRequest"> & {
  * Use `create(SyncRequestSchema)` to create a new message.
  */
 export const SyncRequestSchema: GenMessage<SyncRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 34);
+  messageDesc(file_quorate_v1_znode, 35);
 
 /**
  * See ZnodeService.Sync.
@@ -1603,7 +1699,7 @@ export type SyncResponse = Message<"quorate.v1.SyncResponse"> & {
  * Use `create(SyncResponseSchema)` to create a new message.
  */
 export const SyncResponseSchema: GenMessage<SyncResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 35);
+  messageDesc(file_quorate_v1_znode, 36);
 
 /**
  * See ZnodeService.GetEphemerals.
@@ -1632,7 +1728,7 @@ export type GetEphemeralsRequest = Message<"quorate.v1.GetEphemeralsRequest"> & 
  * Use `create(GetEphemeralsRequestSchema)` to create a new message.
  */
 export const GetEphemeralsRequestSchema: GenMessage<GetEphemeralsRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 36);
+  messageDesc(file_quorate_v1_znode, 37);
 
 /**
  * See ZnodeService.GetEphemerals.
@@ -1660,7 +1756,7 @@ export type GetEphemeralsResponse = Message<"quorate.v1.GetEphemeralsResponse"> 
  * Use `create(GetEphemeralsResponseSchema)` to create a new message.
  */
 export const GetEphemeralsResponseSchema: GenMessage<GetEphemeralsResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 37);
+  messageDesc(file_quorate_v1_znode, 38);
 
 /**
  * See ZnodeService.CheckAccess.
@@ -1688,7 +1784,7 @@ export type CheckAccessRequest = Message<"quorate.v1.CheckAccessRequest"> & {
  * Use `create(CheckAccessRequestSchema)` to create a new message.
  */
 export const CheckAccessRequestSchema: GenMessage<CheckAccessRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 38);
+  messageDesc(file_quorate_v1_znode, 39);
 
 /**
  * See ZnodeService.CheckAccess.
@@ -1724,7 +1820,7 @@ export type CheckAccessResponse = Message<"quorate.v1.CheckAccessResponse"> & {
  * Use `create(CheckAccessResponseSchema)` to create a new message.
  */
 export const CheckAccessResponseSchema: GenMessage<CheckAccessResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 39);
+  messageDesc(file_quorate_v1_znode, 40);
 
 /**
  * See ZnodeService.ExplainAccess.
@@ -1761,7 +1857,7 @@ export type ExplainAccessRequest = Message<"quorate.v1.ExplainAccessRequest"> & 
  * Use `create(ExplainAccessRequestSchema)` to create a new message.
  */
 export const ExplainAccessRequestSchema: GenMessage<ExplainAccessRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 40);
+  messageDesc(file_quorate_v1_znode, 41);
 
 /**
  * See ZnodeService.ExplainAccess.
@@ -1824,7 +1920,7 @@ export type ExplainAccessResponse = Message<"quorate.v1.ExplainAccessResponse"> 
  * Use `create(ExplainAccessResponseSchema)` to create a new message.
  */
 export const ExplainAccessResponseSchema: GenMessage<ExplainAccessResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 41);
+  messageDesc(file_quorate_v1_znode, 42);
 
 /**
  * A grant of the auth file.
@@ -1866,7 +1962,7 @@ export type CallerGrant = Message<"quorate.v1.CallerGrant"> & {
  * Use `create(CallerGrantSchema)` to create a new message.
  */
 export const CallerGrantSchema: GenMessage<CallerGrant> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 42);
+  messageDesc(file_quorate_v1_znode, 43);
 
 /**
  * What would happen to one action.
@@ -1902,7 +1998,7 @@ export type Verdict = Message<"quorate.v1.Verdict"> & {
  * Use `create(VerdictSchema)` to create a new message.
  */
 export const VerdictSchema: GenMessage<Verdict> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 43);
+  messageDesc(file_quorate_v1_znode, 44);
 
 /**
  * See ZnodeService.CountDescendants.
@@ -1930,7 +2026,7 @@ export type CountDescendantsRequest = Message<"quorate.v1.CountDescendantsReques
  * Use `create(CountDescendantsRequestSchema)` to create a new message.
  */
 export const CountDescendantsRequestSchema: GenMessage<CountDescendantsRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 44);
+  messageDesc(file_quorate_v1_znode, 45);
 
 /**
  * See ZnodeService.CountDescendants.
@@ -1958,7 +2054,7 @@ export type CountDescendantsResponse = Message<"quorate.v1.CountDescendantsRespo
  * Use `create(CountDescendantsResponseSchema)` to create a new message.
  */
 export const CountDescendantsResponseSchema: GenMessage<CountDescendantsResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 45);
+  messageDesc(file_quorate_v1_znode, 46);
 
 /**
  * See ZnodeService.GetSize.
@@ -1993,7 +2089,7 @@ export type GetSizeRequest = Message<"quorate.v1.GetSizeRequest"> & {
  * Use `create(GetSizeRequestSchema)` to create a new message.
  */
 export const GetSizeRequestSchema: GenMessage<GetSizeRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 46);
+  messageDesc(file_quorate_v1_znode, 47);
 
 /**
  * See ZnodeService.GetSize.
@@ -2035,7 +2131,7 @@ export type GetSizeResponse = Message<"quorate.v1.GetSizeResponse"> & {
  * Use `create(GetSizeResponseSchema)` to create a new message.
  */
 export const GetSizeResponseSchema: GenMessage<GetSizeResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 47);
+  messageDesc(file_quorate_v1_znode, 48);
 
 /**
  * Sums over a znode and its descendants.
@@ -2070,7 +2166,7 @@ export type Size = Message<"quorate.v1.Size"> & {
  * Use `create(SizeSchema)` to create a new message.
  */
 export const SizeSchema: GenMessage<Size> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 48);
+  messageDesc(file_quorate_v1_znode, 49);
 
 /**
  * The subtree of a child.
@@ -2105,7 +2201,7 @@ export type ChildSize = Message<"quorate.v1.ChildSize"> & {
  * Use `create(ChildSizeSchema)` to create a new message.
  */
 export const ChildSizeSchema: GenMessage<ChildSize> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 49);
+  messageDesc(file_quorate_v1_znode, 50);
 
 /**
  * The parts of a znode that are searched.
@@ -2140,6 +2236,61 @@ export enum SearchTarget {
  */
 export const SearchTargetSchema: GenEnum<SearchTarget> = /*@__PURE__*/
   enumDesc(file_quorate_v1_znode, 0);
+
+/**
+ * What is known about the author of a txn.
+ *
+ * @generated from enum quorate.v1.AuthorKind
+ */
+export enum AuthorKind {
+  /**
+   * The txn names no author: the leader's setting `record_authors` was off, or not all servers supported it yet.
+   *
+   * @generated from enum value: AUTHOR_KIND_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * A caller whose token, certificate or SASL login has proved the identity.
+   *
+   * @generated from enum value: AUTHOR_KIND_VERIFIED = 1;
+   */
+  VERIFIED = 1,
+
+  /**
+   * A caller who has chosen the identity along with a password, as any client can.
+   *
+   * @generated from enum value: AUTHOR_KIND_UNVERIFIED = 2;
+   */
+  UNVERIFIED = 2,
+
+  /**
+   * A caller without credentials.
+   *
+   * @generated from enum value: AUTHOR_KIND_ANONYMOUS = 3;
+   */
+  ANONYMOUS = 3,
+
+  /**
+   * The leader has ended a session that had expired, or has deleted expired containers and TTL znodes.
+   *
+   * @generated from enum value: AUTHOR_KIND_EXPIRY = 4;
+   */
+  EXPIRY = 4,
+
+  /**
+   * Any other work of the servers, such as deleting the znodes of a deleted tenant.
+   *
+   * @generated from enum value: AUTHOR_KIND_SERVER = 5;
+   */
+  SERVER = 5,
+}
+
+/**
+ * Describes the enum quorate.v1.AuthorKind.
+ */
+export const AuthorKindSchema: GenEnum<AuthorKind> = /*@__PURE__*/
+  enumDesc(file_quorate_v1_znode, 1);
 
 /**
  * Reads and changes znodes. The ensemble applies all writes in one order. The server that receives a read answers it,
@@ -2209,8 +2360,8 @@ export const ZnodeService: GenService<{
     output: typeof ListChildrenResponseSchema;
   },
   /**
-   * Streams a znode and its descendants, parents first, as of one zxid, while writes continue. A server streams at most
-   * 64 large trees at a time; further calls wait.
+   * Streams a znode and its descendants, parents first, as of one zxid, while writes continue: the present ones, or
+   * those of the recent past. A server streams at most 64 large trees at a time; further calls wait.
    *
    * @generated from rpc quorate.v1.ZnodeService.StreamTree
    */

@@ -1,0 +1,51 @@
+//! `PastState`: a state to which the history can roll back, and the oldest such state for a caller.
+
+use quorate_tree::Tree;
+use quorate_types::{Caller, Txn, TxnBody, Zxid, path};
+
+use super::ChangeHistory;
+
+/// The state after the txn with this zxid and time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct PastState {
+    pub(crate) zxid: Zxid,
+    pub(crate) time_ms: i64,
+}
+
+impl ChangeHistory {
+    /// Takes note that the txns up to `state` cannot be rolled back.
+    pub(crate) fn limit_rollbacks_to(&mut self, state: PastState) {
+        if state.zxid >= self.oldest_state.zxid {
+            self.oldest_state = state;
+        }
+    }
+
+    /// Takes note of a txn that replaces znodes of a tenant, because the history gets no changes from such a txn. Call
+    /// it before `tree` applies the txn, which may end the restore.
+    pub(crate) fn add_tenant_restore(&mut self, zxid: Zxid, txn: &Txn, tree: &Tree) {
+        if let TxnBody::RestoreTenant(_) = txn.body
+            && let Some(tenant) = tree.tenant_being_replaced()
+        {
+            self.restored_tenants.retain(|_, restored| restored.zxid > self.start);
+            self.restored_tenants.insert(tenant.clone(), PastState { zxid, time_ms: txn.time_ms });
+        }
+    }
+
+    /// The oldest state of the subtree at `top` that the caller can get.
+    pub(crate) fn oldest_state_for(&self, top: &str, caller: &Caller, tree: &Tree) -> PastState {
+        let mut oldest = self.oldest_state;
+        let visible_since = tree.visible_since(top, caller);
+        if visible_since > oldest.zxid {
+            // That txn has changed the record of a tenant, so the window has it.
+            let time_ms = self.txns_through(visible_since).next().map_or(oldest.time_ms, |txn| txn.time_ms);
+            oldest = PastState { zxid: visible_since, time_ms };
+        }
+        for (tenant, restored) in &self.restored_tenants {
+            let is_below_top = path::is_at_or_below(tenant.root(), top) && tree.is_visible(tenant.root(), caller);
+            if restored.zxid > oldest.zxid && (tenant.contains(top) || is_below_top) {
+                oldest = *restored;
+            }
+        }
+        oldest
+    }
+}
