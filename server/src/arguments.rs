@@ -7,7 +7,7 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 use quorate_server::config::Settings;
 
-use crate::backups::OfflineExport;
+use crate::backups::OfflineSource;
 use crate::{backups, dev_cluster, gateway, import_zookeeper, init, logs, manuals, serve, token, zookeeper_cli};
 
 /// Quorate: a coordination service with ZooKeeper's model. Without a command it runs a server, as `quorate serve` does:
@@ -42,7 +42,9 @@ pub(crate) enum Command {
     #[command(flatten)]
     Client(quorate_cli::Command),
     #[command(skip)]
-    OfflineExport(quorate_cli::Export, OfflineExport),
+    OfflineExport(quorate_cli::Export, OfflineSource),
+    #[command(skip)]
+    OfflineUndo(quorate_cli::Undo, OfflineSource),
     #[command(flatten)]
     Backups(backups::Command),
     #[command(flatten)]
@@ -96,7 +98,7 @@ const COMMAND_GROUPS: [(&str, &[&str]); 10] = [
         &["getAcl", "setAcl", "protect", "access", "whoami", "setquota", "listquota", "delquota"],
     ),
     ("Tokens and tenants", &["token", "tenant"]),
-    ("Changes", &["watch", "history", "addWatch", "removewatches"]),
+    ("Changes", &["watch", "history", "undo", "addWatch", "removewatches"]),
     ("Locks, elections and sessions", &["lock", "elect", "register", "sessions"]),
     ("Ensemble", &["status", "top", "members", "config", "reconfig", "transfer-leadership", "bench", "version"]),
     ("Backups", &["backup", "restore", "recover", "set-aside", "snapshot", "log"]),
@@ -106,7 +108,8 @@ const COMMAND_GROUPS: [(&str, &[&str]); 10] = [
 
 /// The definition of the command line. The help of a command does not show the client options that it rejects.
 pub(crate) fn command_line() -> clap::Command {
-    let cli = Cli::command().mut_subcommand("export", OfflineExport::add_to);
+    let cli = Cli::command().mut_subcommand("export", OfflineSource::add_to_export);
+    let cli = cli.mut_subcommand("undo", OfflineSource::add_to_undo);
     let client_options: Vec<Arg> = cli.get_arguments().filter(|option| option.is_global_set()).cloned().collect();
     let cli = cli.mut_subcommands(|command| {
         let is_rejected = |option: &&Arg| option.get_long().is_some_and(|name| rejects(command.get_name(), name));
@@ -189,11 +192,13 @@ pub(crate) fn parse_arguments(
         let text = format!("`quorate {name}` has no option --{option}");
         return Err(command_line().error(ErrorKind::ArgumentConflict, text));
     }
-    let offline = matches.subcommand_matches("export").map(OfflineExport::from_arg_matches).transpose()?;
-    let command = match (cli.command, offline.filter(OfflineExport::is_requested)) {
+    let offline = ["export", "undo"].into_iter().find_map(|name| matches.subcommand_matches(name));
+    let offline = offline.map(OfflineSource::from_arg_matches).transpose()?;
+    let command = match (cli.command, offline.filter(OfflineSource::is_requested)) {
         (Some(Command::Client(quorate_cli::Command::Export(export))), Some(offline)) => {
             Command::OfflineExport(export, offline)
         }
+        (Some(Command::Client(quorate_cli::Command::Undo(undo))), Some(offline)) => Command::OfflineUndo(undo, offline),
         (Some(command), _) => command,
         // Parses the settings of `serve` from the environment.
         (None, _) => Command::from_arg_matches(&command_line().try_get_matches_from(["quorate", "serve"])?)?,

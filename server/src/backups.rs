@@ -5,7 +5,7 @@ mod acl_changes;
 mod backup;
 mod export_zookeeper;
 mod inspect;
-mod offline_export;
+mod offline_source;
 mod partial_file;
 mod point_in_time;
 mod progress;
@@ -22,7 +22,7 @@ use clap::Subcommand;
 use quorate_cli::{Failure, Global, Printer, with_exit_codes};
 use serde::Serialize;
 
-pub(crate) use self::offline_export::OfflineExport;
+pub(crate) use self::offline_source::OfflineSource;
 use self::snapshot_verifier::VerifiedSnapshot;
 
 #[derive(Subcommand, Debug)]

@@ -5,15 +5,16 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use quorate_cli::{Failure, Global, Printer, print_message, rfc3339, with_exit_codes};
+use quorate_cli::{AuthorDocument, Failure, Global, Printer, print_message, rfc3339, with_exit_codes};
 use quorate_storage::{MetaError, OpenError, ReadOnlyLog, RealDisk, SnapshotHeader};
 use quorate_types::codec::{DecodeError, Reader};
 use quorate_types::takeover::{FollowedChange, FollowedOp};
 use quorate_types::{
-    Frame, FrameKind, Members, NodeKind, Restore, TakeoverStep, TenantId, TenantRestore, Txn, TxnBody, TxnOp, Zxid,
+    Author, Frame, FrameKind, Members, NodeKind, Restore, TakeoverStep, TenantId, TenantRestore, Txn, TxnBody, TxnOp,
+    Zxid,
 };
 use quorate_zab::Configs;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -226,6 +227,8 @@ pub(crate) struct Record {
     time: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     session: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none", serialize_with = "serialize_author")]
+    author: Option<quorate_client::Author>,
     changes: Vec<Change>,
 }
 
@@ -248,8 +251,15 @@ struct Change {
 impl Record {
     pub(crate) fn read(frame: &Frame) -> Result<Record, DecodeError> {
         let (zxid, bytes) = (frame.zxid().to_string(), frame.bytes().len());
-        let without_txn =
-            |kind, changes| Record { zxid: zxid.clone(), kind, bytes, time: None, session: None, changes };
+        let without_txn = |kind, changes| Record {
+            zxid: zxid.clone(),
+            kind,
+            bytes,
+            time: None,
+            session: None,
+            author: None,
+            changes,
+        };
         Ok(match frame.kind() {
             FrameKind::Marker => without_txn("marker", vec![Change::new("epoch", frame.zxid().epoch().0.to_string())]),
             FrameKind::Reconfig => {
@@ -264,7 +274,8 @@ impl Record {
                 let txn = Txn::decode(frame.payload())?;
                 let session = txn.session.is_some().then(|| txn.session.to_string());
                 let changes = to_changes(&txn.body);
-                Record { zxid, kind: "txn", bytes, time: Some(rfc3339(txn.time_ms)), session, changes }
+                let author = txn.author.map(to_client_author);
+                Record { zxid, kind: "txn", bytes, time: Some(rfc3339(txn.time_ms)), session, author, changes }
             }
         })
     }
@@ -292,12 +303,28 @@ impl Record {
 
     /// The record as a line of text.
     pub(crate) fn line(&self) -> String {
-        let Record { zxid, kind, time, session, changes, .. } = self;
+        let Record { zxid, kind, time, session, author, changes, .. } = self;
         let changes: Vec<String> = changes.iter().map(Change::describe).collect();
         let time = time.as_deref().unwrap_or("-");
         let session = session.as_deref().unwrap_or("-");
-        format!("{zxid:<13} {time:<24} {session:<19} {kind:<6} {}", changes.join("; "))
+        let author = author.as_ref().map(|author| format!("by {author}: ")).unwrap_or_default();
+        format!("{zxid:<13} {time:<24} {session:<19} {kind:<6} {author}{}", changes.join("; "))
     }
+}
+
+/// The client's type has the text and the JSON that `quorate history` prints.
+fn to_client_author(author: Author) -> quorate_client::Author {
+    match author {
+        Author::Verified(identity) => quorate_client::Author::Verified(identity),
+        Author::Unverified(identity) => quorate_client::Author::Unverified(identity),
+        Author::Anonymous => quorate_client::Author::Anonymous,
+        Author::Expiry => quorate_client::Author::Expiry,
+        Author::Server => quorate_client::Author::Server,
+    }
+}
+
+fn serialize_author<S: Serializer>(author: &Option<quorate_client::Author>, serializer: S) -> Result<S::Ok, S::Error> {
+    author.as_ref().map(AuthorDocument::from).serialize(serializer)
 }
 
 impl Change {
@@ -419,7 +446,8 @@ mod tests {
         for is_last in [false, true] {
             let copy = TenantRestore::Copy { id: Zxid(1), znodes: 2, is_last };
             let changes = to_changes(&TxnBody::RestoreTenant(copy));
-            let record = Record { zxid: String::new(), kind: "txn", bytes: 0, time: None, session: None, changes };
+            let record =
+                Record { zxid: String::new(), kind: "txn", bytes: 0, time: None, session: None, author: None, changes };
             assert!(record.affects("/tenants/shop/color"), "{record:?}");
         }
     }

@@ -86,6 +86,12 @@ pub(crate) fn masked(entry: AclEntry) -> String {
     }
 }
 
+/// Whether the ACL has a masked digest: servers show `x` to clients without the permission ADMIN.
+pub(crate) fn has_masked_digest(acl: &Acl) -> bool {
+    let is_masked = |id: &str| id.rsplit_once(':').is_some_and(|(_, digest)| digest == "x");
+    acl.0.iter().any(|entry| entry.scheme == "digest" && is_masked(&entry.id))
+}
+
 pub(crate) fn issuer_of<'a>(scheme: &str, id: &'a str) -> Option<&'a str> {
     id.split_once('/').filter(|_| ["jwt", "role"].contains(&scheme)).map(|(issuer, _)| issuer)
 }

@@ -6,7 +6,7 @@ use quorate_client::Client;
 use crate::commands::{
     access, acl, add_watch, apply, bench, config, count, create, delete, du, elect, ephemerals, export, history,
     import, list, lock, members, multi, protect, put, quota, read, reconfig, register, search, sessions, set, shell,
-    status, sync, takeover, tenant, top, tree, version, watch, who_am_i,
+    status, sync, takeover, tenant, top, tree, undo, version, watch, who_am_i,
 };
 use crate::confirm::{ask_to_confirm, confirm_name};
 use crate::exit::{EXIT_CODES, Failure, with_exit_codes};
@@ -121,9 +121,12 @@ pub enum Command {
     /// Find znodes whose name or data contains a text
     #[command(after_help = search::EXAMPLES, after_long_help = with_exit_codes(search::EXAMPLES))]
     Search(search::Search),
-    /// Print the recent changes of a znode or a subtree
+    /// Print the recent changes of a znode or a subtree, and who has made them
     #[command(after_help = history::EXAMPLES, after_long_help = with_exit_codes(history::EXAMPLES))]
     History(history::History),
+    /// Put a subtree back as it was before its last change, or before a zxid or a time
+    #[command(after_help = undo::EXAMPLES, after_long_help = with_exit_codes(undo::EXAMPLES))]
+    Undo(undo::Undo),
     /// List the open sessions, or end one
     #[command(after_help = sessions::EXAMPLES, after_long_help = with_exit_codes(sessions::EXAMPLES))]
     Sessions(sessions::Sessions),
@@ -262,6 +265,7 @@ impl Command {
             Command::Tree(command) => command.run(client, printer).await,
             Command::Search(command) => command.run(client, printer).await,
             Command::History(command) => command.run(client, printer).await,
+            Command::Undo(command) => command.run(client, printer, async |what| ask_to_confirm(what)).await,
             Command::Sessions(command) => command.run(client, printer, async |what| ask_to_confirm(what)).await,
             Command::Export(command) => command.run(client, printer).await,
             Command::Import(command) => command.run(client, printer).await,

@@ -39,7 +39,7 @@ pub enum Failure {
         /// Error of the change.
         error: Error,
     },
-    /// A transaction of `apply` failed, or `setAcl -R` was refused at its top.
+    /// A transaction of `apply` or `undo` failed, or `setAcl -R` was refused at its top.
     Apply {
         /// Number of changes in the transactions before it.
         made: u64,
@@ -242,7 +242,8 @@ fn advice(error: &Error) -> Option<&'static str> {
         }
         Reason::ConnectionLost | Reason::Unavailable => "retry, or use another server with --server",
         Reason::Timeout | Reason::DeadlineExceeded => "retry, or wait longer with --timeout",
-        Reason::Compacted => "use --initial instead of --from",
+        // The error for a tree of the past names its top, and says what to do.
+        Reason::Compacted if error.path().is_none() => "use --initial instead of --from",
         Reason::ReconfigInProgress => "`quorate members` shows its progress",
         Reason::RestoreInProgress => "wait until it has finished; an interrupted restore is cancelled after 30 s",
         Reason::ServersNotReady => "`quorate members` shows which servers are connected and how far they are behind",

@@ -60,6 +60,10 @@ pub(crate) fn lineage_of(path: &str) -> impl Iterator<Item = &str> {
     successors(Some(path), |path| parent_of(path))
 }
 
+pub(crate) fn is_at_or_below(path: &str, top: &str) -> bool {
+    path.strip_prefix(top.trim_end_matches('/')).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+}
+
 pub(crate) fn parent_of(path: &str) -> Option<&str> {
     match path.rsplit_once('/')? {
         (_, "") => None,

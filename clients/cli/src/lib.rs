@@ -27,6 +27,7 @@ mod likely_mistakes;
 mod member_spec;
 mod outage;
 mod password;
+mod past;
 mod precondition;
 mod printer;
 mod report;
@@ -34,24 +35,28 @@ mod run;
 mod shell;
 mod signals;
 mod size;
+mod state;
 mod text;
 
 pub use self::acl_entries::is_stored_as;
 pub use self::acl_rewrite::{INTERIM_NOTE, interim_acl};
 pub use self::command::Command;
 pub use self::commands::export::Export;
+pub use self::commands::undo::Undo;
 pub use self::confirm::confirm;
 pub use self::document::parse_id;
 pub use self::exit::{EXIT_CODES, Failure, with_exit_codes};
 pub use self::global::{Global, OutputFormat};
 pub use self::password::note_password;
+pub use self::past::Past;
 pub use self::printer::Printer;
 pub use self::report::{print_message, report, report_usage};
 pub use self::run::{run, run_with};
 pub use self::shell::editor::{Complete, Editor, Input, MessagePrinter};
 pub use self::signals::{Signals, ignores_hangup};
+pub use self::state::{OfflineState, Znodes};
 pub use self::text::{escape_line, escape_lines};
-pub use quorate_json::parse_rfc3339;
+pub use quorate_json::{AuthorDocument, parse_rfc3339};
 
 /// Formats milliseconds since the Unix epoch as `2026-11-21T09:08:35.120Z`.
 pub fn rfc3339(milliseconds: i64) -> String {

@@ -210,6 +210,9 @@ async fn run_command(
         Command::Protect(protect) => {
             return protect.run(&client, printer, async |what| editor.confirm(what).await).await;
         }
+        Command::Undo(undo) => {
+            return undo.run(&client, printer, async |what| editor.confirm(what).await).await;
+        }
         Command::Sessions(sessions) => {
             return sessions.run(&client, printer, async |what| editor.confirm(what).await).await;
         }

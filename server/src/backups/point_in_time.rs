@@ -6,7 +6,8 @@ use std::path::Path;
 
 use bytes::Bytes;
 use clap::Args;
-use quorate_cli::{Failure, parse_rfc3339, print_message, rfc3339};
+use quorate_cli::{Failure, Past, parse_rfc3339, print_message, rfc3339};
+use quorate_client::PointInTime;
 use quorate_replica::RecoveredState;
 use quorate_server::config::recover_command;
 use quorate_storage::{ReadOnlyLog, RealDisk, SnapshotFooter, SnapshotFramer, SnapshotHeader};
@@ -38,6 +39,18 @@ pub(super) struct ReplayLimit {
     /// Stop after the last txn up to this time, such as 2026-11-21T09:08:35Z
     #[arg(long, value_name = "TIME", value_parser = parse_time, requires = "log")]
     to_time: Option<i64>,
+}
+
+impl From<Past> for ReplayLimit {
+    fn from(past: Past) -> ReplayLimit {
+        let none = ReplayLimit { before: None, to: None, to_time: None };
+        match (past.before, past.point()) {
+            (Some(PointInTime::Zxid(zxid)), _) => ReplayLimit { before: Some(Zxid(zxid)), ..none },
+            (_, Some(PointInTime::Zxid(zxid))) => ReplayLimit { to: Some(Zxid(zxid)), ..none },
+            (_, Some(PointInTime::TimeMs(time_ms))) => ReplayLimit { to_time: Some(time_ms), ..none },
+            (_, None) => none,
+        }
+    }
 }
 
 fn parse_time(text: &str) -> Result<i64, String> {

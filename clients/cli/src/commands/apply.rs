@@ -5,18 +5,19 @@ mod directory;
 mod exclusions;
 mod git_settings;
 mod guard;
-mod output;
+pub(super) mod output;
 mod patterns;
-mod plan;
-mod present;
+pub(super) mod plan;
+pub(super) mod present;
 mod shell_paths;
-mod transaction;
+pub(super) mod transaction;
 mod wanted;
 
 use std::path::PathBuf;
 
 use clap::Args;
 use quorate_client::{Client, Error, Reason};
+use serde_json::json;
 
 use self::guard::{Guard, Noise};
 use self::plan::{Change, Plan};
@@ -26,7 +27,6 @@ use self::wanted::Wanted;
 use super::export_document::ImportedZnode;
 use super::import::destination::Destination;
 use super::import::rehearsal;
-use crate::acl_entries::acl_bytes;
 use crate::acl_rewrite::print_list;
 use crate::exit::Failure;
 use crate::exposure::warn_if_any_open;
@@ -119,7 +119,7 @@ impl Apply {
             let written = self.write(client, &plan, &present, &destination, &noise).await;
             if self.dry_run {
                 output::warn_of_exposure(&plan, &present, true);
-                printed = output::print(&plan, &self, written.is_ok(), printer);
+                printed = self.print(&plan, &wanted, written.is_ok(), printer);
                 match written {
                     // A monitor that only compares needs no right to write.
                     Err(Failure::Apply { error, .. }) if self.exit_code && error.reason() == Reason::NoAuth => {
@@ -134,7 +134,7 @@ impl Apply {
             }
             let outcome = written.map_err(|failure| after(made, failure))?;
             if outcome != Outcome::Overtaken {
-                printed = printed.and(self.report(client, &plan, &present, made > 0, printer).await);
+                printed = printed.and(self.report(client, &plan, &wanted, &present, made > 0, printer).await);
                 made += plan.changes.len() as u64;
             }
             // Only one run can create the top.
@@ -167,8 +167,7 @@ impl Apply {
             true => Guard::default(),
             false => Guard::new(client, plan, present, noise).await?,
         };
-        let inherited = plan.changes.iter().filter_map(|change| present.inherited(change.path()));
-        let inherited_bytes = inherited.map(acl_bytes).max().unwrap_or(0);
+        let inherited_bytes = plan.inherited_bytes(present);
         let writer = Writer { client, is_rehearsal: self.dry_run, inherited_bytes, guard: Some(&guard) };
         writer.write(&plan.changes, destination, self.allow_steps).await
     }
@@ -178,6 +177,7 @@ impl Apply {
         &self,
         client: &Client,
         plan: &Plan<'_>,
+        wanted: &Wanted,
         present: &Present,
         is_repeated: bool,
         printer: &mut Printer,
@@ -186,11 +186,31 @@ impl Apply {
         let created = plan.changes.iter().filter(|change| matches!(change, Change::Create(_)));
         warn_if_any_open(client, created.map(Change::path)).await;
         if !is_repeated {
-            return output::print(plan, self, true, printer);
+            return self.print(plan, wanted, true, printer);
         }
         let paths = plan.changes.iter().map(|change| change.path().to_owned()).collect();
         print_list("these had changed meanwhile, so a further transaction has made them equal to the source", &paths);
         Ok(())
+    }
+
+    fn print(&self, plan: &Plan<'_>, wanted: &Wanted, is_accepted: bool, printer: &mut Printer) -> Result<(), Failure> {
+        let printed = if printer.is_json() {
+            let mut document = output::to_document(plan, self.show_values, self.dry_run);
+            if let Some(change) = &wanted.tenant_change {
+                document["tenant_change"] = json!(change);
+            }
+            printer.json(&document)
+        } else {
+            output::print_lines(plan, self.show_values, printer)
+        };
+        // This comes after the lines, so that a long plan does not push it off the screen.
+        if let Some(change) = &wanted.tenant_change {
+            change.warn();
+        }
+        if is_accepted && printed.is_ok() && !printer.is_json() {
+            output::print_summary(plan, self.dry_run);
+        }
+        printed
     }
 }
 
@@ -204,7 +224,7 @@ fn after(earlier: u64, failure: Failure) -> Failure {
 }
 
 /// An empty path is usually an unset variable, and must not stand for the root.
-fn parse_top(text: &str) -> Result<String, &'static str> {
+pub(super) fn parse_top(text: &str) -> Result<String, &'static str> {
     let top = text.strip_suffix('/').filter(|top| top.len() > 1).unwrap_or(text);
     top.starts_with('/').then(|| top.to_owned()).ok_or("a path begins with `/`")
 }

@@ -3,20 +3,22 @@
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write as _};
 use std::path::{Path, PathBuf};
-use std::pin::pin;
 
 use clap::{Args, ValueEnum};
-use futures_util::{FutureExt as _, Stream, StreamExt as _, stream};
-use quorate_client::{Acl, Client, Error, TreeNode};
-use tokio::task::coop::consume_budget;
+use futures_util::StreamExt as _;
+use quorate_client::{Client, TreeNode};
 
+use crate::acl_entries::has_masked_digest;
+use crate::commands::export_acls::OpenAcls;
 use crate::commands::export_document::{End, EndLine, Head, Node};
 use crate::commands::export_tar::TarEncoder;
 use crate::exit::Failure;
 use crate::hidden_znodes::HiddenZnodes;
+use crate::past::Past;
 use crate::printer::Printer;
 use crate::report::print_message;
 use crate::signals::Signals;
+use crate::state::{OfflineState, State, Subtree};
 use crate::text::count_of;
 
 pub(crate) const EXAMPLES: &str = "\
@@ -25,6 +27,7 @@ Examples:
   quorate export /app --file app.ndjson
   quorate export /app --format json | jq '.znodes[].path'
   quorate export /app --format tar --file app.tar
+  quorate export /app --before 0x100000007 > then.ndjson
 
 The export shows the state as of one zxid, even during writes. Its first line
 has the zxid; its last line marks the end of a complete export.";
@@ -50,6 +53,18 @@ pub struct Export {
     /// Include ephemeral znodes, which `import` leaves out
     #[arg(short, long)]
     ephemerals: bool,
+
+    #[command(flatten)]
+    past: Past,
+}
+
+/// A subtree that is being read, and what its export has to know about the znodes around it.
+struct Reading<'a> {
+    head: Head,
+    subtree: Subtree<'a>,
+    tenant: Option<String>,
+    is_in_protected_subtree: bool,
+    has_chroot: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
@@ -95,19 +110,20 @@ impl Encoder {
         Ok(line)
     }
 
-    fn encode_node(&mut self, node: &TreeNode) -> io::Result<Vec<u8>> {
+    /// Only the top znode has a `tenant`.
+    fn encode_node(&mut self, node: &TreeNode, tenant: Option<&str>) -> io::Result<Vec<u8>> {
         let mut line = Vec::new();
         match self {
             Encoder::Ndjson => {
-                serde_json::to_writer(&mut line, &Node::new(node))?;
+                serde_json::to_writer(&mut line, &Node::new(node, tenant))?;
                 line.push(b'\n');
             }
             Encoder::Json { has_znodes } => {
                 line.extend(if *has_znodes { &b",\n"[..] } else { b"\n" });
-                serde_json::to_writer(&mut line, &Node::new(node))?;
+                serde_json::to_writer(&mut line, &Node::new(node, tenant))?;
                 *has_znodes = true;
             }
-            Encoder::Tar(tar) => return tar.encode_node(node),
+            Encoder::Tar(tar) => return tar.encode_node(node, tenant),
         }
         Ok(line)
     }
@@ -180,10 +196,10 @@ fn cannot_write(file: &Path, error: &std::io::Error) -> Failure {
 }
 
 impl Export {
-    /// Returns the top znode of the subtree.
+    /// Returns the options that name the state to export.
     #[must_use]
-    pub fn path(&self) -> &str {
-        &self.path
+    pub fn past(&self) -> Past {
+        self.past
     }
 
     /// Runs the export as the only command of this process: a signal that asks the process to end also deletes the
@@ -203,29 +219,20 @@ impl Export {
     }
 
     pub(crate) async fn run(&self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
-        self.check_output(printer)?;
-        let tree = client.stream_tree(&self.path).with_data().with_acl().for_copy().await?;
-        let cluster_id = client.last_header().map_or(0, |header| header.cluster_id);
-        self.deliver(&Head::new(&self.path, tree.zxid(), cluster_id), tree, has_chroot(client), printer).await
+        self.deliver(self.past.point().map_or(State::Present, State::Past), client, printer).await
     }
 
-    /// Exports `nodes`, which are what a server would have sent to `client` at `zxid`. Calls no server.
+    /// Exports from the state of a backup or a log. Calls no server: `client` only has the chroot.
     ///
     /// # Errors
     /// The export cannot be written.
     pub async fn run_offline(
         &self,
-        zxid: u64,
-        cluster_id: u64,
-        nodes: impl Iterator<Item = TreeNode>,
+        state: OfflineState<'_>,
         client: &Client,
         printer: &mut Printer,
     ) -> Result<(), Failure> {
-        self.check_output(printer)?;
-        // Nothing else in this stream waits, so no signal would be noticed.
-        let tree = pin!(stream::iter(nodes).then(|node| consume_budget().map(|()| Ok(node))));
-        let head = Head::new(&self.path, zxid, cluster_id);
-        self.until_interrupted(self.deliver(&head, tree, has_chroot(client), printer)).await
+        self.until_interrupted(self.deliver(State::Offline(state), client, printer)).await
     }
 
     fn check_output(&self, printer: &Printer) -> Result<(), Failure> {
@@ -235,54 +242,48 @@ impl Export {
         Ok(())
     }
 
+    async fn begin_reading<'a>(&self, state: State<'a>, client: &Client) -> Result<Reading<'a>, Failure> {
+        // The replies to these calls could wait behind a large subtree, so they come first.
+        let is_in_protected_subtree = state.is_in_protected_subtree(client, &self.path).await?;
+        let tenant = state.tenant(client).await?;
+        let subtree = state.subtree(client, &self.path).await?;
+        let head = Head::new(&self.path, subtree.zxid, state.cluster_id(client));
+        Ok(Reading { head, subtree, tenant, is_in_protected_subtree, has_chroot: has_chroot(client) })
+    }
+
     /// Writes the export to its file, or to standard output.
-    async fn deliver(
-        &self,
-        head: &Head,
-        tree: impl Stream<Item = Result<TreeNode, Error>> + Unpin,
-        has_chroot: bool,
-        printer: &mut Printer,
-    ) -> Result<(), Failure> {
+    async fn deliver(&self, state: State<'_>, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
+        self.check_output(printer)?;
+        let reading = self.begin_reading(state, client).await?;
         let Some(file) = &self.file else {
-            return self.write(&mut Sink::Stdout(printer), head, tree, has_chroot).await.map(|_| ());
+            return self.write(&mut Sink::Stdout(printer), reading).await.map(|_| ());
         };
         let mut partial = PartialFile::create(file)?;
-        let znodes = self.write(&mut Sink::File(&mut partial), head, tree, has_chroot).await?;
+        let znodes = self.write(&mut Sink::File(&mut partial), reading).await?;
         partial.finish(file).map_err(|error| cannot_write(file, &error))?;
         print_message(format_args!("{} exported to {}", count_of(znodes, "znode"), file.display()));
         Ok(())
     }
 
     /// Writes the export, and returns the number of its znodes.
-    async fn write(
-        &self,
-        sink: &mut Sink<'_>,
-        head: &Head,
-        mut tree: impl Stream<Item = Result<TreeNode, Error>> + Unpin,
-        has_chroot: bool,
-    ) -> Result<u64, Failure> {
+    async fn write(&self, sink: &mut Sink<'_>, reading: Reading<'_>) -> Result<u64, Failure> {
+        let Reading { head, mut subtree, mut tenant, is_in_protected_subtree, has_chroot } = reading;
         let failed = |error: io::Error| Failure::Other(format!("cannot export: {error}"));
         let mut encoder = Encoder::new(self.format);
-        sink.write(&encoder.encode_head(head).map_err(failed)?)?;
+        sink.write(&encoder.encode_head(&head).map_err(failed)?)?;
         let mut znodes = 0;
         let mut masked = 0_u64;
         let mut hidden = HiddenZnodes::new();
-        // The prefix of the paths in the protected subtree that the stream has reached.
-        let mut protected: Option<String> = None;
-        while let Some(node) = tree.next().await {
+        let mut open_acls = OpenAcls::new(is_in_protected_subtree);
+        while let Some(node) = subtree.znodes.next().await {
             let mut node = node?;
-            protected.take_if(|prefix| !node.path.starts_with(prefix.as_str()));
-            if protected.is_none() && node.acl.as_ref().is_some_and(Acl::is_for_subtree) {
-                protected = Some(format!("{}/", node.path.trim_end_matches('/')));
-            }
-            // An import gives a znode without an ACL the open one, except in a protected subtree.
-            node.acl.take_if(|acl| protected.is_none() && *acl == Acl::open());
+            open_acls.omit_default(&mut node);
             self.count_hidden(&mut hidden, &node, has_chroot);
             if !self.includes(&node, has_chroot) {
                 continue;
             }
-            masked += u64::from(has_masked_digest(&node));
-            sink.write(&encoder.encode_node(&node).map_err(failed)?)?;
+            masked += u64::from(node.acl.as_ref().is_some_and(has_masked_digest));
+            sink.write(&encoder.encode_node(&node, tenant.take().as_deref()).map_err(failed)?)?;
             znodes += 1;
         }
         sink.write(&encoder.encode_end(End { znodes }).map_err(failed)?)?;
@@ -329,12 +330,6 @@ fn has_chroot(client: &Client) -> bool {
     root != "/"
 }
 
-/// Whether the ACL has a masked digest: servers show `x` to clients without the permission ADMIN.
-fn has_masked_digest(node: &TreeNode) -> bool {
-    let is_masked = |id: &str| id.rsplit_once(':').is_some_and(|(_, digest)| digest == "x");
-    node.acl.as_ref().is_some_and(|acl| acl.0.iter().any(|entry| entry.scheme == "digest" && is_masked(&entry.id)))
-}
-
 #[cfg(test)]
 mod tests {
     use quorate_client::{CreateMode, Stat};
@@ -352,7 +347,7 @@ mod tests {
     }
 
     fn export(path: &str, ephemerals: bool) -> Export {
-        Export { path: path.to_owned(), file: None, format: Format::Ndjson, ephemerals }
+        Export { path: path.to_owned(), file: None, format: Format::Ndjson, ephemerals, past: Past::default() }
     }
 
     #[test]
@@ -364,7 +359,7 @@ mod tests {
         assert!(!includes("/", false, &node("/zookeeper", 0)) && !includes("/", false, &node("/zookeeper/quota", 0)));
         assert!(includes("/", false, &node("/zookeepers", 0)));
         assert!(includes("/zookeeper", false, &node("/zookeeper/quota", 0)));
-        assert!(has_masked_digest(&node("/a", 0)));
+        assert!(node("/a", 0).acl.as_ref().is_some_and(has_masked_digest));
     }
 
     #[test]

@@ -63,35 +63,46 @@ pub(super) struct Attributes {
     stat: Option<ExportedStat>,
 }
 
-/// A copy has new metadata, so an import accepts any value, and only looks how many children the znode has had.
+/// A copy has new metadata, so an import accepts any value. It only looks how many children the znode has had, and in
+/// which tenant it was. The tenant stands here, in the metadata of the top, because the programs up to 0.1.5 refuse a
+/// file that has an unknown key anywhere else.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(untagged)]
 enum ExportedStat {
     #[serde(skip_deserializing)]
-    Written(StatDocument),
+    Written {
+        #[serde(flatten)]
+        stat: StatDocument,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        tenant: Option<String>,
+    },
     Read {
         cversion: i32,
         num_children: u32,
+        tenant: Option<String>,
     },
     Other(Value),
 }
 
 impl Node {
-    pub(super) fn new(node: &TreeNode) -> Node {
+    pub(super) fn new(node: &TreeNode, tenant: Option<&str>) -> Node {
         let (data, encoding) = data_text(node.data.as_ref());
         let data = data.map(Cow::into_owned);
-        Node { path: node.path.clone(), data, encoding, attributes: Attributes::new(node) }
+        Node { path: node.path.clone(), data, encoding, attributes: Attributes::new(node, tenant) }
     }
 }
 
 impl Attributes {
-    pub(super) fn new(node: &TreeNode) -> Attributes {
+    pub(super) fn new(node: &TreeNode, tenant: Option<&str>) -> Attributes {
         let (mode, ttl_ms) = Mode::split(node.mode);
         Attributes {
             mode,
             ttl_ms,
             acl: node.acl.as_ref().map(acl::to_documents),
-            stat: Some(ExportedStat::Written(StatDocument::from(&node.stat))),
+            stat: Some(ExportedStat::Written {
+                stat: StatDocument::from(&node.stat),
+                tenant: tenant.map(str::to_owned),
+            }),
         }
     }
 }
@@ -131,6 +142,8 @@ pub(crate) struct ImportedZnode {
     pub(super) counters: Counters,
     /// Of the original, including those that the export lacks.
     pub(super) num_children: Option<u32>,
+    /// The tenant of the original, if this is the top of an export.
+    pub(super) tenant: Option<String>,
     /// The line in which it begins; `None` in an archive.
     pub(super) line: Option<usize>,
 }
@@ -154,17 +167,23 @@ impl ImportedZnode {
             return Err(format!("{path}: the mode of an exported znode is persistent, ephemeral, container or ttl"));
         }
         let acl = attributes.acl.map(acl::parse).transpose().map_err(with_path)?;
-        let creations = match attributes.stat {
-            // `cversion` counts creations and deletions, and wraps. Only the root has a child that was never created.
-            Some(ExportedStat::Read { cversion, num_children }) => {
-                Some(num_children.wrapping_add_signed(cversion) / 2).filter(|it| *it >= num_children || path == "/")
+        let counters = Counters::of_exported(&path, mode, None);
+        let znode = ImportedZnode { path, data, mode, acl, counters, ..ImportedZnode::default() };
+        Ok(match attributes.stat {
+            Some(ExportedStat::Read { cversion, num_children, tenant }) => {
+                ImportedZnode { tenant, ..znode.with_children(cversion, num_children) }
             }
-            Some(ExportedStat::Written(_) | ExportedStat::Other(_)) | None => None,
-        };
-        let counters = Counters::of_exported(&path, mode, creations);
-        let num_children =
-            if let Some(ExportedStat::Read { num_children, .. }) = attributes.stat { Some(num_children) } else { None };
-        Ok(ImportedZnode { path, data, mode, acl, counters, num_children, line: None })
+            Some(ExportedStat::Written { .. } | ExportedStat::Other(_)) | None => znode,
+        })
+    }
+
+    /// Takes what the stat of the original says about its children.
+    fn with_children(self, cversion: i32, num_children: u32) -> ImportedZnode {
+        // `cversion` counts creations and deletions, and wraps. Only the root has a child that was never created.
+        let creations = num_children.wrapping_add_signed(cversion) / 2;
+        let creations = (creations >= num_children || self.path == "/").then_some(creations);
+        let counters = Counters::of_exported(&self.path, self.mode, creations);
+        ImportedZnode { counters, num_children: Some(num_children), ..self }
     }
 
     pub(super) fn check_data(&self, limit: DataLimit<'_>) -> Result<(), String> {
@@ -178,6 +197,13 @@ pub(super) fn check_data_size(path: &str, bytes: usize, limit: DataLimit<'_>) ->
     match limit(bytes) {
         max if bytes > max => Err(format!("{} has {bytes} bytes of data; the limit is {max}", shorten(path))),
         _ => Ok(()),
+    }
+}
+
+impl From<TreeNode> for ImportedZnode {
+    fn from(TreeNode { path, stat, data, acl, mode }: TreeNode) -> ImportedZnode {
+        let znode = ImportedZnode { path, data, mode, acl, ..ImportedZnode::default() };
+        znode.with_children(stat.cversion, stat.num_children)
     }
 }
 

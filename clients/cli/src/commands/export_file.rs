@@ -183,8 +183,8 @@ mod tests {
     fn lines() -> [String; 4] {
         [
             json(&Head::new("/a", 16, 1)),
-            json(&Node::new(&node("/a"))),
-            json(&Node::new(&TreeNode { data: None, acl: None, ..node("/a/b") })),
+            json(&Node::new(&node("/a"), None)),
+            json(&Node::new(&TreeNode { data: None, acl: None, ..node("/a/b") }, None)),
             json(&EndLine { end: End { znodes: 2 } }),
         ]
     }
@@ -206,6 +206,7 @@ mod tests {
         let counters = Counters::of_exported("/a", CreateMode::Container, Some(0));
         let expected = [
             ImportedZnode {
+                tenant: None,
                 path: "/a".into(),
                 data: Some(Bytes::from_static(&[0xfe])),
                 mode: CreateMode::Container,

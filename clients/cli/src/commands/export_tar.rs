@@ -72,11 +72,11 @@ impl TarEncoder {
         self.encode_document(HEAD, head)
     }
 
-    pub(super) fn encode_node(&mut self, node: &TreeNode) -> io::Result<Vec<u8>> {
+    pub(super) fn encode_node(&mut self, node: &TreeNode, tenant: Option<&str>) -> io::Result<Vec<u8>> {
         let path = format!("{ROOT}{}", escape(&node.path));
         // The path of the root ends with a slash, and `tar` takes a file whose name ends with a slash for a directory.
         let path = path.trim_end_matches('/');
-        let attributes = serde_json::to_vec(&Attributes::new(node))?;
+        let attributes = serde_json::to_vec(&Attributes::new(node, tenant))?;
         let mtime = u64::try_from(node.stat.mtime_ms / 1000).unwrap_or(0);
         match &node.data {
             Some(data) if node.stat.num_children == 0 => {

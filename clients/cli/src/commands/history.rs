@@ -1,7 +1,7 @@
 //! The command `history`.
 
 use clap::Args;
-use quorate_client::{Client, Event, EventKind};
+use quorate_client::{Author, Client, Event, EventKind};
 use quorate_json::{ChangeDocument, Timestamp};
 
 use crate::document::{data_text, hex};
@@ -17,7 +17,8 @@ Examples:
   quorate history /app/color -n 1 --output json
 
 Servers keep the newest changes of all znodes in memory: `history_bytes`.
-For older ones, see `quorate log dump`.";
+For older ones, see `quorate log dump`. The servers name the author of each
+transaction if their setting `record_authors` is on. `quorate undo` goes back.";
 
 #[derive(Args, Debug)]
 pub struct History {
@@ -37,18 +38,24 @@ impl History {
     pub(crate) async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
         let mut remaining = self.limit.unwrap_or(usize::MAX);
         let request = || client.history(&self.path).recursive(self.recursive);
-        let (mut page, mut txn) = (request().await?, None);
+        let mut page = request().await?;
+        let mut txn = None;
+        let mut lacks_authors = false;
         loop {
             for (at, change) in page.changes.iter().enumerate().take(remaining) {
+                let author = page.authors.get(at).and_then(Option::as_ref);
+                lacks_authors |= author.is_none();
                 if printer.is_json() {
                     printer.json(&ChangeDocument::new(&page, at, data_text))?;
                     continue;
                 }
-                let time = page.times_ms.get(at).map(|ms| format!(" time={}", Timestamp(*ms))).unwrap_or_default();
+                // A server up to 0.1.4 sends no times, but the stat has one unless the znode was deleted.
+                let written_ms = (change.kind != EventKind::Deleted).then_some(change.stat.mtime_ms);
+                let fields = txn_fields(change.zxid, page.times_ms.get(at).copied().or(written_ms), author);
                 if self.recursive && txn.replace(change.zxid) != Some(change.zxid) {
-                    printer.line(&format!("zxid={}{time}", hex(change.zxid)))?;
+                    printer.line(&fields)?;
                 }
-                printer.line(&self.line(change, &time))?;
+                printer.line(&self.line(change, &fields))?;
             }
             // A group that is cut short must not pass for the whole txn.
             if self.recursive && page.changes.len() > remaining {
@@ -58,21 +65,25 @@ impl History {
             }
             remaining = remaining.saturating_sub(page.changes.len());
             match page.next_before {
-                _ if remaining == 0 && !self.recursive => return Ok(()),
+                _ if remaining == 0 && !self.recursive => break,
                 Some(zxid) => page = request().before(zxid).before_index(page.next_before_index).await?,
                 None => break,
             }
         }
         printer.flush()?;
-        if self.recursive || printer.is_terminal() {
+        if self.recursive || printer.is_terminal() && remaining > 0 {
             print_message(format_args!("the server has the changes after zxid {}", hex(page.since)));
+        }
+        if lacks_authors {
+            note_missing_authors();
         }
         Ok(())
     }
 
-    /// `txn_time` is the field with the time of the txn, or empty if an old server has sent none.
-    fn line(&self, Event { kind, zxid, path, stat, data, previous_data, .. }: &Event, txn_time: &str) -> String {
-        let (kind, is_deleted, zxid) = (kind.as_str(), *kind == EventKind::Deleted, hex(*zxid));
+    /// `txn` has the [`txn_fields`] of the change.
+    fn line(&self, Event { kind, path, stat, data, previous_data, .. }: &Event, txn: &str) -> String {
+        let is_deleted = *kind == EventKind::Deleted;
+        let kind = kind.as_str();
         // Without previous data, the value may have been another one that the server has not kept.
         let is_same = previous_data.is_some() && previous_data == data;
         let data = data.as_ref().map_or_else(|| "null".to_owned(), data_on_a_line);
@@ -82,8 +93,19 @@ impl History {
             (true, true) => format!("  {kind} {path}{old}"),
             (true, false) if is_same => format!("  {kind} {path} version={} (version only)", stat.version),
             (true, false) => format!("  {kind} {path} {new}{old}"),
-            (false, true) => format!("{kind} zxid={zxid}{txn_time}{old}"),
-            (false, false) => format!("{kind} zxid={zxid} time={} {new}", Timestamp(stat.mtime_ms)),
+            (false, true) => format!("{kind} {txn}{old}"),
+            (false, false) => format!("{kind} {txn} {new}"),
         }
     }
+}
+
+/// Describes a txn as `zxid=.. time=.. author=..`, without the fields that are not known.
+pub(super) fn txn_fields(zxid: u64, time_ms: Option<i64>, author: Option<&Author>) -> String {
+    let time = time_ms.map(|ms| format!(" time={}", Timestamp(ms))).unwrap_or_default();
+    let author = author.map(|author| format!(" author={author}")).unwrap_or_default();
+    format!("zxid={}{time}{author}", hex(zxid))
+}
+
+pub(super) fn note_missing_authors() {
+    print_message("authors are missing: they are recorded once all servers are updated and have `record_authors` on");
 }

@@ -6,7 +6,8 @@ pub(super) mod destination;
 mod leftovers;
 pub(super) mod rehearsal;
 mod results;
-pub(super) mod source;
+pub(crate) mod source;
+pub(super) mod tenant_change;
 mod throwaway_password;
 
 use std::cell::Cell;
@@ -84,8 +85,11 @@ impl Import {
     }
 
     pub(crate) async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
-        let Source { top, mut nodes, ephemeral } =
+        let Source { top, mut nodes, ephemeral, tenant_change } =
             Source::read(client, &self.file, self.to.as_deref(), source::read_export).await?;
+        if let Some(change) = tenant_change {
+            change.warn();
+        }
         if self.existing == Existing::Fail {
             source::check_unique(&self.file, &nodes)?;
         }

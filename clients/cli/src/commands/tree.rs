@@ -7,6 +7,7 @@ use quorate_json::StatDocument;
 
 use crate::document::{ZnodeStatDocument, znode_document};
 use crate::exit::Failure;
+use crate::past::Past;
 use crate::printer::Printer;
 use crate::report::print_message;
 use crate::text;
@@ -15,7 +16,8 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   quorate tree
   quorate tree /app --depth 2
-  quorate tree /app --data";
+  quorate tree /app --data
+  quorate tree /app --data --before 10m    as it was ten minutes ago";
 
 /// Maximum length of data beside a name, in characters.
 const DATA_CHARS_MAX: usize = 60;
@@ -33,6 +35,9 @@ pub struct Tree {
     /// Print the data, too: up to 60 characters of text, or the size of binary data; all data with --output json
     #[arg(long)]
     data: bool,
+
+    #[command(flatten)]
+    past: Past,
 }
 
 impl Tree {
@@ -43,6 +48,9 @@ impl Tree {
         }
         if let Some(levels) = self.depth {
             request = request.depth_max(levels);
+        }
+        if let Some(point) = self.past.point() {
+            request = request.at(point);
         }
         let mut tree = request.await?;
         let top = text::depth_of(&self.path);

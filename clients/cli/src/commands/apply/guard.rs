@@ -58,7 +58,7 @@ impl Noise {
 }
 
 #[derive(Default)]
-pub(super) struct Guard<'a> {
+pub(crate) struct Guard<'a> {
     /// Gets a new version with the same data.
     marker: Option<&'a TreeNode>,
     /// Gives its next sequence number to the ticket.

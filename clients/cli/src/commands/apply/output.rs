@@ -7,7 +7,6 @@ use quorate_client::{Acl, Perms};
 use serde_json::{Value, json};
 use similar::TextDiff;
 
-use super::Apply;
 use super::plan::{Change, Plan};
 use super::present::Present;
 use crate::acl_entries::masked;
@@ -22,45 +21,55 @@ use crate::text::{data_on_a_line, escape_line};
 /// After this time, the difference of two texts is no longer the shortest one.
 const DIFF_TIMEOUT: Duration = Duration::from_secs(1);
 
-pub(super) fn print(plan: &Plan<'_>, options: &Apply, is_accepted: bool, printer: &mut Printer) -> Result<(), Failure> {
-    let Plan { changes, unchanged, dropped_acls, kept } = plan;
-    let unchanged = unchanged.len();
-    let dropped =
-        dropped_acls.iter().map(|(path, acl)| (path, Vec::from_iter(acl.0.iter().cloned().map(masked)).join(",")));
-    if printer.is_json() {
-        return printer.json(&json!({
-            "changes": Value::from_iter(changes.iter().map(|change| document(change, options.show_values))),
-            "dropped_acls": Value::from_iter(dropped.map(|(path, acl)| json!({ "path": path, "acl": acl }))),
-            "kept": Value::from_iter(kept.iter().map(|(path, reason)| json!({ "path": path, "reason": reason }))),
-            "unchanged": unchanged,
-            "dry_run": options.dry_run,
-        }));
-    }
-    for change in changes {
+pub(crate) fn to_document(plan: &Plan<'_>, with_values: bool, is_dry_run: bool) -> Value {
+    json!({
+        "changes": Value::from_iter(plan.changes.iter().map(|change| document(change, with_values))),
+        "dropped_acls": Value::from_iter(dropped_acls(plan).map(|(path, acl)| json!({ "path": path, "acl": acl }))),
+        "kept": Value::from_iter(plan.kept.iter().map(|(path, reason)| json!({ "path": path, "reason": reason }))),
+        "unchanged": plan.unchanged.len(),
+        "dry_run": is_dry_run,
+    })
+}
+
+pub(crate) fn print_lines(plan: &Plan<'_>, with_values: bool, printer: &mut Printer) -> Result<(), Failure> {
+    for change in &plan.changes {
         printer.line(&format!("{} {}", action(change), escape_line(change.path())))?;
-        let values = if options.show_values { difference(change) } else { String::new() };
+        let values = if with_values { difference(change) } else { String::new() };
         for line in values.split_terminator('\n') {
             printer.line(&format!("  {}", escape_line(line)))?;
         }
     }
-    for (path, acl) in dropped {
+    for (path, acl) in dropped_acls(plan) {
         printer.line(&escape_line(&format!("drop   {path}: its ACL {acl}")))?;
     }
-    for (path, kept) in kept {
+    for (path, kept) in &plan.kept {
         printer.line(&format!("keep   {}: {}", escape_line(path), kept.as_str()))?;
     }
-    printer.flush()?;
-    let [new, updated, deleted] =
-        ["create", "update", "delete"].map(|name| changes.iter().filter(|change| action(change) == name).count());
-    if is_accepted {
-        print_message(match options.dry_run {
-            true => {
-                format!("dry run: {new} to create, {updated} to update, {deleted} to delete, {unchanged} unchanged")
-            }
-            false => format!("{new} created, {updated} updated, {deleted} deleted, {unchanged} unchanged"),
-        });
-    }
-    Ok(())
+    printer.flush()
+}
+
+pub(crate) fn print_summary(plan: &Plan<'_>, is_dry_run: bool) {
+    let [new, updated, deleted] = counts(plan);
+    let unchanged = plan.unchanged.len();
+    print_message(match is_dry_run {
+        true => format!("dry run: {}, {unchanged} unchanged", intentions(plan)),
+        false => format!("{new} created, {updated} updated, {deleted} deleted, {unchanged} unchanged"),
+    });
+}
+
+/// Counts the changes of a plan that is not written yet.
+pub(crate) fn intentions(plan: &Plan<'_>) -> String {
+    let [new, updated, deleted] = counts(plan);
+    format!("{new} to create, {updated} to update, {deleted} to delete")
+}
+
+fn counts(plan: &Plan<'_>) -> [usize; 3] {
+    ["create", "update", "delete"].map(|name| plan.changes.iter().filter(|change| action(change) == name).count())
+}
+
+/// The paths with their ACLs as text, without secrets.
+fn dropped_acls<'a>(plan: &Plan<'a>) -> impl Iterator<Item = (&'a str, String)> {
+    plan.dropped_acls.iter().map(|(path, acl)| (*path, Vec::from_iter(acl.0.iter().cloned().map(masked)).join(",")))
 }
 
 /// An export says nothing about the znodes above its top.
@@ -75,7 +84,7 @@ pub(super) fn warn_of_missing_ancestors(present: &Present) {
 }
 
 /// After a real run, the servers tell which new znodes are open.
-pub(super) fn warn_of_exposure(plan: &Plan<'_>, present: &Present, is_dry_run: bool) {
+pub(crate) fn warn_of_exposure(plan: &Plan<'_>, present: &Present, is_dry_run: bool) {
     let is_private = |acl: &Acl| !grants_all(acl, Perms::READ);
     let exposed = plan.changes.iter().filter(|change| match change {
         Change::Update(old, new) => new.acl.iter().any(is_private) && !old.acl.iter().any(is_private),

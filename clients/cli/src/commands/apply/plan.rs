@@ -7,24 +7,39 @@ use quorate_client::{Acl, CreateMode, Error, Reason, TreeNode};
 
 use super::present::{Kept, Present};
 use super::wanted::Wanted;
-use crate::acl_entries::for_descendants;
+use crate::acl_entries::{acl_bytes, for_descendants};
 use crate::commands::export_document::ImportedZnode;
 use crate::commands::import::destination::unprotected;
 use crate::exit::Failure;
 use crate::exposure::{lineage_of, parent_of};
 
 #[derive(Clone, Copy)]
-pub(super) enum Change<'a> {
+pub(crate) enum Change<'a> {
     Create(&'a ImportedZnode),
     Update(&'a TreeNode, &'a ImportedZnode),
     Delete(&'a TreeNode),
 }
 
 impl<'a> Change<'a> {
-    pub(super) fn path(&self) -> &'a str {
+    pub(crate) fn path(&self) -> &'a str {
         match self {
             Change::Create(new) => &new.path,
             Change::Update(old, _) | Change::Delete(old) => &old.path,
+        }
+    }
+
+    pub(crate) fn created(&self) -> Option<&'a ImportedZnode> {
+        match self {
+            Change::Create(new) => Some(new),
+            Change::Update(..) | Change::Delete(_) => None,
+        }
+    }
+
+    /// The present znode that is updated or deleted.
+    pub(crate) fn existing(&self) -> Option<&'a TreeNode> {
+        match self {
+            Change::Create(_) => None,
+            Change::Update(old, _) | Change::Delete(old) => Some(old),
         }
     }
 
@@ -50,14 +65,14 @@ impl<'a> Change<'a> {
 }
 
 #[derive(Default)]
-pub(super) struct Plan<'a> {
+pub(crate) struct Plan<'a> {
     /// Creates and updates with parents first, then deletes with children first.
-    pub(super) changes: Vec<Change<'a>>,
-    pub(super) unchanged: Vec<&'a TreeNode>,
+    pub(crate) changes: Vec<Change<'a>>,
+    pub(crate) unchanged: Vec<&'a TreeNode>,
     /// The ACLs of deleted znodes that a new znode in the same place would not get.
-    pub(super) dropped_acls: BTreeMap<&'a str, &'a Acl>,
-    /// What `--prune` leaves.
-    pub(super) kept: BTreeMap<&'a str, Kept>,
+    pub(crate) dropped_acls: BTreeMap<&'a str, &'a Acl>,
+    /// What `--prune` or `undo` leaves.
+    pub(crate) kept: BTreeMap<&'a str, Kept>,
 }
 
 impl<'a> Plan<'a> {
@@ -80,6 +95,12 @@ impl<'a> Plan<'a> {
             plan.prune(wanted, present);
         }
         plan
+    }
+
+    /// Size of the longest ACL that a new znode inherits.
+    pub(crate) fn inherited_bytes(&self, present: &Present) -> usize {
+        let inherited = self.changes.iter().filter_map(|change| present.inherited(change.path()));
+        inherited.map(acl_bytes).max().unwrap_or(0)
     }
 
     fn prune(&mut self, source: &Wanted, present: &'a Present) {
@@ -120,6 +141,9 @@ pub(super) fn check_place(new: &ImportedZnode, present: &Present) -> Result<(), 
             let advice = "delete the znode, or remove it from the source";
             Err(Failure::Other(format!("{path} would not last, because {}: {advice}", kept.as_str())))
         }
-        None | Some(Kept::Container | Kept::Protected | Kept::Reserved | Kept::Excluded | Kept::Parent) => Ok(()),
+        None
+        | Some(Kept::Container | Kept::Protected | Kept::Reserved | Kept::Excluded | Kept::Parent | Kept::Unknown) => {
+            Ok(())
+        }
     }
 }

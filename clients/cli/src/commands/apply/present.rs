@@ -13,7 +13,7 @@ use crate::exposure::{lineage_of, parent_of};
 /// Why a znode is not deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum Kept {
+pub(crate) enum Kept {
     Ephemeral,
     Ttl,
     Container,
@@ -22,10 +22,12 @@ pub(super) enum Kept {
     Reserved,
     Excluded,
     Parent,
+    /// For `undo`: the caller could not read the znode in the earlier state.
+    Unknown,
 }
 
 impl Kept {
-    pub(super) fn as_str(self) -> &'static str {
+    pub(crate) fn as_str(self) -> &'static str {
         match self {
             Kept::Ephemeral => "it is ephemeral",
             Kept::Ttl => "it has a time to live",
@@ -35,25 +37,28 @@ impl Kept {
             Kept::Reserved => "it belongs to the servers",
             Kept::Excluded => "it is excluded",
             Kept::Parent => "a znode below it stays",
+            Kept::Unknown => "you could not read it then",
         }
     }
 }
 
 #[derive(Default)]
-pub(super) struct Present {
-    /// Those that the caller may read, as of one zxid.
-    pub(super) znodes: BTreeMap<String, TreeNode>,
+pub(crate) struct Present {
+    /// The state that was read.
+    pub(crate) zxid: u64,
+    /// Those that the caller may read.
+    pub(crate) znodes: BTreeMap<String, TreeNode>,
     /// The tops of the subtrees that are not configuration.
-    pub(super) foreign: BTreeMap<String, Kept>,
-    pub(super) missing_ancestors: Vec<ImportedZnode>,
+    pub(crate) foreign: BTreeMap<String, Kept>,
+    pub(crate) missing_ancestors: Vec<ImportedZnode>,
     /// The mzxids of ancestors, from before the subtree was read.
-    pub(super) ancestors: Vec<(String, u64)>,
+    pub(crate) ancestors: Vec<(String, u64)>,
     /// The ACLs of the ancestors that exist; empty if the caller may not read one.
     above: HashMap<String, Acl>,
 }
 
 impl Present {
-    pub(super) async fn read(client: &Client, top: &str) -> Result<Present, Error> {
+    pub(crate) async fn read(client: &Client, top: &str) -> Result<Present, Error> {
         let mut present = Present::default();
         for path in lineage_of(top).skip(1).map(str::to_owned) {
             match client.acl(&path).options(latest()).await {
@@ -65,27 +70,34 @@ impl Present {
                 }
             }
         }
-        let Present { znodes, foreign, .. } = Present::read_subtree(client, top).await?;
-        Ok(Present { znodes, foreign, ..present })
+        let Present { zxid, znodes, foreign, .. } = Present::read_subtree(client, top).await?;
+        Ok(Present { zxid, znodes, foreign, ..present })
     }
 
     /// The ACLs at and above a path, the nearest first.
-    pub(super) fn acls_at<'a>(&'a self, path: &'a str) -> impl Iterator<Item = &'a Acl> {
+    pub(crate) fn acls_at<'a>(&'a self, path: &'a str) -> impl Iterator<Item = &'a Acl> {
         lineage_of(path).filter_map(|path| self.above.get(path).or_else(|| self.znodes.get(path)?.acl.as_ref()))
     }
 
     /// The ACL of a new znode, if it is in a protected subtree.
-    pub(super) fn inherited<'a>(&'a self, path: &'a str) -> Option<&'a Acl> {
+    pub(crate) fn inherited<'a>(&'a self, path: &'a str) -> Option<&'a Acl> {
         self.acls_at(path).next().filter(|_| self.acls_at(path).any(Acl::is_for_subtree))
     }
 
-    pub(super) fn belongs_to_others(&self, path: &str) -> bool {
+    pub(crate) fn belongs_to_others(&self, path: &str) -> bool {
         lineage_of(path).any(|path| matches!(self.foreign.get(path), Some(Kept::Protected | Kept::Reserved)))
+    }
+
+    pub(crate) fn is_reserved(&self, path: &str) -> bool {
+        lineage_of(path).any(|path| self.foreign.get(path) == Some(&Kept::Reserved))
     }
 
     async fn read_subtree(client: &Client, top: &str) -> Result<Present, Error> {
         let mut tree = match client.stream_tree(top).with_data().with_acl().options(latest()).await {
-            Err(error) if error.reason() == Reason::NoNode => return Ok(Present::default()),
+            Err(error) if error.reason() == Reason::NoNode => {
+                let zxid = error.zxid().or(client.last_header().map(|header| header.zxid)).unwrap_or_default();
+                return Ok(Present { zxid, ..Present::default() });
+            }
             tree => tree?,
         };
         let Present { mut znodes, mut foreign, .. } = Present::default();
@@ -106,7 +118,7 @@ impl Present {
                 after = page.children.last().filter(|_| page.more).map(|child| child.name.clone());
             }
         }
-        Ok(Present { znodes, foreign, ..Present::default() })
+        Ok(Present { zxid: tree.zxid(), znodes, foreign, ..Present::default() })
     }
 }
 

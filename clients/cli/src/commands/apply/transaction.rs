@@ -38,7 +38,7 @@ struct FinalAcl<'a> {
 }
 
 #[derive(Clone, Copy, PartialEq)]
-pub(super) enum Outcome {
+pub(crate) enum Outcome {
     /// All changes are in the txn with this zxid.
     Committed(u64),
     /// The guard has failed, so nothing was written.
@@ -48,16 +48,16 @@ pub(super) enum Outcome {
 }
 
 #[derive(Clone, Copy)]
-pub(super) struct Writer<'a> {
-    pub(super) client: &'a Client,
-    pub(super) is_rehearsal: bool,
+pub(crate) struct Writer<'a> {
+    pub(crate) client: &'a Client,
+    pub(crate) is_rehearsal: bool,
     /// Of the longest ACL that a new znode inherits.
-    pub(super) inherited_bytes: usize,
-    pub(super) guard: Option<&'a Guard<'a>>,
+    pub(crate) inherited_bytes: usize,
+    pub(crate) guard: Option<&'a Guard<'a>>,
 }
 
 impl Writer<'_> {
-    pub(super) async fn write(
+    pub(crate) async fn write(
         self,
         changes: &[Change<'_>],
         destination: &Destination<'_>,

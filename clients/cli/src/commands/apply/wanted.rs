@@ -16,6 +16,7 @@ use crate::commands::export_document::{Contents, DataLimit, ImportedZnode};
 use crate::commands::export_file::{self, GZIP, ZIP};
 use crate::commands::export_tar::DATA;
 use crate::commands::import::source::{self, Source};
+use crate::commands::import::tenant_change::TenantChange;
 use crate::exit::Failure;
 use crate::exposure::parent_of;
 
@@ -27,6 +28,7 @@ pub(super) struct Wanted {
     pub(super) nodes: Vec<ImportedZnode>,
     /// Whether the source is a directory or an archive of one, and not an export.
     pub(super) has_files: bool,
+    pub(super) tenant_change: Option<TenantChange>,
     exclusions: Exclusions,
 }
 
@@ -47,7 +49,7 @@ impl Wanted {
             let _ = sender.send((exclusions, has_files));
             Ok(contents)
         };
-        let Source { top, mut nodes, ephemeral } =
+        let Source { top, mut nodes, ephemeral, tenant_change } =
             Source::read(client, file, options.to.as_deref(), reader).await.map_err(without_value)?;
         let (mut exclusions, has_files) = receiver.recv().expect("the reader has succeeded");
         if has_files && options.to.is_none() {
@@ -77,7 +79,7 @@ impl Wanted {
             let advice = "if you want that, use `quorate deleteall`";
             return Err(Failure::Other(format!("{name} is empty, so --prune would delete everything: {advice}")));
         }
-        Ok(Wanted { top, nodes, has_files, exclusions })
+        Ok(Wanted { top, nodes, has_files, tenant_change, exclusions })
     }
 
     /// A znode without children and data may stand for a file or for a directory.

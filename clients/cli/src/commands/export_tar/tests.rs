@@ -36,7 +36,7 @@ fn archive(nodes: &[TreeNode], add: impl FnOnce(&mut Builder<Vec<u8>>)) -> Bytes
     let mut encoder = TarEncoder::new();
     let mut bytes = encoder.encode_head(&Head::new("/", 16, 1)).expect("memory is writable");
     for node in nodes {
-        bytes.extend(encoder.encode_node(node).expect("memory is writable"));
+        bytes.extend(encoder.encode_node(node, None).expect("memory is writable"));
     }
     add(&mut encoder.0);
     bytes.extend(encoder.encode_end(End { znodes: nodes.len() as u64 }).expect("memory is writable"));
@@ -130,7 +130,7 @@ fn incomplete_and_foreign_archives_are_rejected() {
     check(complete.slice(..700), "cut off");
     check(complete.slice(..0), "it is empty");
     let mut encoder = TarEncoder::new();
-    let bytes = encoder.encode_node(&sample()[1]).expect("memory is writable");
+    let bytes = encoder.encode_node(&sample()[1], None).expect("memory is writable");
     check(bytes.into(), "comes before quorate-export.json");
     let without_attribute = archive(&[], |archive| {
         let mut header = Header::new_ustar();
@@ -150,7 +150,7 @@ fn only_parents_of_the_export_need_no_attribute() {
         for directory in directories {
             encoder.append_entry(directory, EntryType::Directory, 0, None, b"").expect("memory is writable");
         }
-        bytes.extend(encoder.encode_node(&node("/a/b", None, 0)).expect("memory is writable"));
+        bytes.extend(encoder.encode_node(&node("/a/b", None, 0), None).expect("memory is writable"));
         bytes.extend(encoder.encode_end(End { znodes: 1 }).expect("memory is writable"));
         read(&bytes.into())
     };

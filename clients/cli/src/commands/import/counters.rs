@@ -14,11 +14,12 @@ use crate::report::print_message;
 
 const SEQUENCE_DIGITS: usize = 10;
 
-/// For a parent whose stat is not exported: the range of ZooKeeper's sequence numbers.
-const CREATIONS_ASSUMED: u32 = 1 << 31;
+/// For a parent whose stat the file lacks. Ten digits that do not begin with 0 are more likely a time or a date than a
+/// sequence number, and could make the parent's `cversion` wrap.
+const CREATIONS_ASSUMED: u32 = 1_000_000_000;
 
 /// The mode that exports give the directory of a lock.
-const LOCK_DIRECTORY: CreateMode = CreateMode::Ttl(Duration::from_millis(999_999_999_937));
+pub(crate) const LOCK_DIRECTORY: CreateMode = CreateMode::Ttl(Duration::from_millis(999_999_999_937));
 
 /// Ordinary files have the default, which raises nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -58,15 +59,18 @@ impl ImportedZnode {
 }
 
 /// Completes the counters of znodes at their new paths, or clears them if the servers cannot raise any.
-pub(super) async fn prepare(client: &Client, nodes: &mut [ImportedZnode]) -> Result<(), Error> {
+pub(crate) async fn prepare(client: &Client, nodes: &mut [ImportedZnode]) -> Result<(), Error> {
     let parents: HashSet<String> = nodes.iter().filter_map(|node| parent_of(&node.path)).map(str::to_owned).collect();
-    let exported_parents =
-        nodes.iter().filter_map(|node| Some((&**parents.get(&node.path)?, node.counters.creations?)));
-    let creations: HashMap<&str, u32> = exported_parents.collect();
+    let mut creations: HashMap<&str, u32> = HashMap::new();
+    for node in nodes.iter() {
+        if let Some(parent) = parents.get(&node.path) {
+            creations.insert(parent, node.counters.creations.unwrap_or(CREATIONS_ASSUMED));
+        }
+    }
     for ImportedZnode { path, counters, .. } in nodes.iter_mut() {
-        let next = parent_of(path).and_then(|parent| creations.get(parent)).unwrap_or(&CREATIONS_ASSUMED);
-        // The top may have got another name.
-        counters.number = counters.number.filter(|number| number < next && number_in(path) == Some(*number));
+        // The parent of the top is not copied, so its counter stays as it is.
+        let next = parent_of(path).and_then(|parent| creations.get(parent)).unwrap_or(&0);
+        counters.number = counters.number.filter(|number| number < next);
         counters.is_emptied &= !parents.contains(path);
     }
     let Some(first) = nodes.iter().find(|node| node.counters.number.is_some() || node.counters.is_emptied) else {

@@ -56,6 +56,12 @@ impl<'a> Destination<'a> {
 
     /// Names those whom the file grants more than the protected subtree that it goes into.
     pub(crate) fn warn_of_gains(&self, nodes: &[ImportedZnode]) {
+        let warning = "warning: without --inherit-acl, the file's ACLs grant more than their new place does";
+        print_list(warning, &self.gains(nodes));
+    }
+
+    /// The entries by which new znodes grant more than the protected subtree that they go into, each with a path.
+    pub(crate) fn gains(&self, nodes: &[ImportedZnode]) -> BTreeSet<String> {
         let mut gains = BTreeMap::new();
         for node in nodes.iter().filter(|node| !self.existing.contains_key(&self.client.outside_chroot(&node.path).1)) {
             let (Some(own), Some(inherited)) = (&node.acl, self.inherited(&node.path, may_be_top)) else { continue };
@@ -63,8 +69,7 @@ impl<'a> Destination<'a> {
                 gains.entry(masked(entry)).or_insert(&node.path);
             }
         }
-        let lines = gains.iter().map(|(entry, path)| format!("{entry}, first at {path}")).collect();
-        print_list("warning: without --inherit-acl, the file's ACLs grant more than their new place does", &lines);
+        gains.iter().map(|(entry, path)| format!("{entry}, first at {path}")).collect()
     }
 
     /// Drops the ACLs of the file, unless a znode could become open by that.

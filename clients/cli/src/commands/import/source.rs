@@ -10,6 +10,7 @@ use tokio::runtime::Handle;
 
 use super::counters;
 use super::rehearsal::DataProbe;
+use super::tenant_change::TenantChange;
 use crate::commands::export_document::{Contents, DataLimit, ImportedZnode};
 use crate::commands::export_file;
 use crate::exit::Failure;
@@ -21,6 +22,7 @@ pub(crate) struct Source {
     pub(crate) nodes: Vec<ImportedZnode>,
     /// Number of ephemeral znodes, which are left out.
     pub(crate) ephemeral: u64,
+    pub(crate) tenant_change: Option<TenantChange>,
 }
 
 impl Source {
@@ -44,7 +46,11 @@ impl Source {
         });
         let mut nodes: Vec<ImportedZnode> = nodes.collect::<Result<_, Failure>>()?;
         counters::prepare(client, &mut nodes).await?;
-        Ok(Source { top: head.path, ephemeral: (all - nodes.len()) as u64, nodes })
+        let tenant_change = match nodes.iter().find_map(|node| node.tenant.as_deref()) {
+            Some(tenant) => TenantChange::find(client, tenant, to.unwrap_or(&head.path)).await?,
+            None => None,
+        };
+        Ok(Source { top: head.path, ephemeral: (all - nodes.len()) as u64, nodes, tenant_change })
     }
 }
 
@@ -85,7 +91,7 @@ fn read_within_limit(
 }
 
 /// Returns the new path of a znode when the tree at `from` is moved to `to`; `None` if the znode is not in that tree.
-pub(super) fn move_path(path: &str, from: &str, to: &str) -> Option<String> {
+pub(crate) fn move_path(path: &str, from: &str, to: &str) -> Option<String> {
     let rest = path.strip_prefix(from.trim_end_matches('/')).filter(|rest| rest.is_empty() || rest.starts_with('/'))?;
     let new_path = format!("{}{}", to.trim_end_matches('/'), rest.trim_end_matches('/'));
     Some(if new_path.is_empty() { "/".to_owned() } else { new_path })

@@ -1,0 +1,135 @@
+//! `Earlier`: a subtree as it was, and which of its znodes an undo puts back.
+
+use std::collections::{BTreeSet, HashSet};
+
+use futures_util::TryStreamExt as _;
+use quorate_client::{Client, CreateMode, Error, PointInTime, Reason, TreeNode};
+
+use crate::acl_entries::has_masked_digest;
+use crate::acl_rewrite::print_list;
+use crate::commands::apply::present::Present;
+use crate::commands::export_acls::OpenAcls;
+use crate::commands::export_document::ImportedZnode;
+use crate::commands::import::counters::{self, LOCK_DIRECTORY};
+use crate::exit::Failure;
+use crate::exposure::{lineage_of, parent_of};
+use crate::hidden_znodes::HiddenZnodes;
+use crate::report::print_message;
+use crate::state::State;
+
+pub(super) struct Earlier {
+    /// The last txn in the state. A znode with a greater czxid was created since.
+    pub(super) zxid: u64,
+    /// The znodes that an undo puts back, parents first. These are the persistent ones with their ancestors, also those
+    /// above the top if they are missing now, and the znodes that still exist.
+    pub(super) znodes: Vec<ImportedZnode>,
+    /// The tops of the deleted subtrees that had no persistent znode.
+    transient: BTreeSet<String>,
+    /// Describes the znodes that the caller may not read.
+    hidden: Option<String>,
+}
+
+impl Earlier {
+    pub(super) async fn read(
+        state: State<'_>,
+        client: &Client,
+        top: &str,
+        present: &Present,
+    ) -> Result<Earlier, Failure> {
+        let (zxid, subtree) = match state.subtree(client, top).await {
+            Ok(subtree) => (subtree.zxid, subtree.znodes.try_collect().await?),
+            Err(error) if error.reason() == Reason::NoNode => (zxid_without_top(state, top, present), Vec::new()),
+            Err(error) => return Err(error.into()),
+        };
+        let hidden = describe_hidden(&subtree, present);
+        let (wanted, transient) = select(subtree, present);
+        let mut znodes = if wanted.is_empty() { Vec::new() } else { missing_ancestors(state, client, present).await? };
+        znodes.extend(wanted);
+
+        let highest = znodes.first().map_or(top, |znode| &znode.path);
+        let mut open_acls = OpenAcls::new(state.is_in_protected_subtree(client, highest).await?);
+        for znode in &mut znodes {
+            open_acls.omit_default(znode);
+        }
+        let mut znodes: Vec<ImportedZnode> = znodes.into_iter().map(ImportedZnode::from).collect();
+        counters::prepare(client, &mut znodes).await?;
+        Ok(Earlier { zxid, znodes, transient, hidden })
+    }
+
+    pub(super) fn warn_of_omissions(&self) {
+        print_list("these do not come back, because they belonged to sessions or were to expire", &self.transient);
+        if let Some(hidden) = &self.hidden {
+            print_message(format_args!("warning: left alone, with all descendants: {hidden}"));
+        }
+    }
+}
+
+/// The zxid of a state in which the top did not exist. For a time, the error of the server does not name that state,
+/// but the one just before the creation of the present top is as good.
+fn zxid_without_top(state: State<'_>, top: &str, present: &Present) -> u64 {
+    match state {
+        State::Past(PointInTime::Zxid(zxid)) => zxid,
+        State::Offline(state) => state.zxid,
+        State::Past(PointInTime::TimeMs(_)) | State::Present => {
+            present.znodes.get(top).map_or(present.zxid, |top| top.stat.czxid.saturating_sub(1))
+        }
+    }
+}
+
+fn describe_hidden(subtree: &[TreeNode], present: &Present) -> Option<String> {
+    if subtree.is_empty() {
+        return None;
+    }
+    let mut hidden = HiddenZnodes::new();
+    for znode in subtree {
+        if !present.is_reserved(&znode.path) {
+            hidden.on_returned(znode.stat.num_children);
+        } else if !parent_of(&znode.path).is_some_and(|parent| present.is_reserved(parent)) {
+            // An undo leaves out all that is below it anyway.
+            hidden.on_returned(0);
+        }
+    }
+    hidden.describe()
+}
+
+/// Returns the znodes to put back, and the tops of the deleted subtrees that do not come back.
+fn select(subtree: Vec<TreeNode>, present: &Present) -> (Vec<TreeNode>, BTreeSet<String>) {
+    let still_exists =
+        |znode: &TreeNode| present.znodes.get(&znode.path).is_some_and(|now| now.stat.czxid == znode.stat.czxid);
+    let needed = subtree.iter().filter(|znode| is_persistent(znode) || still_exists(znode));
+    let paths: HashSet<String> = needed.flat_map(|znode| lineage_of(&znode.path)).map(str::to_owned).collect();
+    let (wanted, others): (Vec<_>, Vec<_>) = subtree.into_iter().partition(|znode| paths.contains(&znode.path));
+    let other_paths: HashSet<&str> = others.iter().map(|znode| znode.path.as_str()).collect();
+    let is_top = |path: &str| !parent_of(path).is_some_and(|parent| other_paths.contains(parent));
+    let is_missing = |path: &str| !present.znodes.contains_key(path) && !present.foreign.contains_key(path);
+    let transient = other_paths.iter().filter(|path| is_top(path) && is_missing(path)).map(|path| (*path).to_owned());
+    (wanted, transient.collect())
+}
+
+/// The directory of a lock is persistent while it has a value.
+pub(super) fn is_lasting(mode: CreateMode, has_data: bool) -> bool {
+    mode == CreateMode::Persistent || mode == LOCK_DIRECTORY && has_data
+}
+
+fn is_persistent(znode: &TreeNode) -> bool {
+    is_lasting(znode.mode, znode.stat.data_length > 0)
+}
+
+/// The ancestors of the top that were deleted with it, the highest first.
+async fn missing_ancestors(state: State<'_>, client: &Client, present: &Present) -> Result<Vec<TreeNode>, Failure> {
+    let mut ancestors = Vec::new();
+    for ImportedZnode { path, .. } in present.missing_ancestors.iter().rev() {
+        let unreadable = || Error::new(Reason::NoAuth, format!("{path} was deleted, too, and you may not read it"));
+        ancestors.push(state.znode(client, path).await?.ok_or_else(unreadable)?);
+    }
+    Ok(ancestors)
+}
+
+/// A server shows the digests in an ACL only to callers with ADMIN. A znode without them would lock its users out.
+pub(super) fn check_digests(created: &[ImportedZnode]) -> Result<(), Failure> {
+    let Some(masked) = created.iter().find(|znode| znode.acl.as_ref().is_some_and(has_masked_digest)) else {
+        return Ok(());
+    };
+    let message = format!("the ACL of {} has digests that you may not see: to restore it, you need ADMIN", masked.path);
+    Err(Error::new(Reason::NoAuth, message).into())
+}

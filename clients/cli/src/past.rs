@@ -1,0 +1,68 @@
+//! `Past`: the options that name a state of the past.
+
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use clap::Args;
+use quorate_client::PointInTime;
+use quorate_json::parse_rfc3339;
+
+use crate::document::parse_id;
+use crate::duration;
+
+/// Names a state of the past.
+#[derive(Args, Clone, Copy, Debug, Default)]
+#[group(multiple = false)]
+#[command(about = None, long_about = None)]
+pub struct Past {
+    /// Use the state just before this transaction or time: 0x100000007, 2026-11-21T09:08:35Z, or 10m for ten minutes
+    /// ago
+    #[arg(long, value_name = "ZXID|TIME", value_parser = parse_point)]
+    pub before: Option<PointInTime>,
+
+    /// Use the state just after this transaction, or at this time
+    #[arg(long, visible_aliases = ["to", "to-time"], value_name = "ZXID|TIME", value_parser = parse_point)]
+    pub at: Option<PointInTime>,
+}
+
+impl Past {
+    /// The last point that belongs to the state; `None` if no option is given.
+    #[must_use]
+    pub fn point(self) -> Option<PointInTime> {
+        match self.before {
+            Some(PointInTime::Zxid(zxid)) => Some(PointInTime::Zxid(zxid.saturating_sub(1))),
+            Some(PointInTime::TimeMs(time_ms)) => Some(PointInTime::TimeMs(time_ms - 1)),
+            None => self.at,
+        }
+    }
+}
+
+fn parse_point(text: &str) -> Result<PointInTime, String> {
+    if let Ok(zxid) = parse_id(text) {
+        return Ok(PointInTime::Zxid(zxid));
+    }
+    let forms = "use a zxid such as 0x100000007, a time such as 2026-11-21T09:08:35Z, or an age such as 10m";
+    parse_rfc3339(text).or_else(|| parse_age(text)).map(PointInTime::TimeMs).ok_or_else(|| forms.to_owned())
+}
+
+/// Returns the time that long ago, by the clock of this host.
+fn parse_age(text: &str) -> Option<i64> {
+    let then = SystemTime::now().checked_sub(duration::parse(text).ok()?)?;
+    then.duration_since(UNIX_EPOCH).ok()?.as_millis().try_into().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn point_is_a_zxid_a_time_or_an_age() {
+        assert_eq!(parse_point("0x10"), Ok(PointInTime::Zxid(16)));
+        assert_eq!(parse_point("16"), Ok(PointInTime::Zxid(16)));
+        assert_eq!(parse_point("1970-01-01T01:00:02+01:00"), Ok(PointInTime::TimeMs(2_000)));
+        let [earlier_ms, later_ms] = ["2h", "1h"].map(|age| parse_age(age).expect("valid"));
+        assert!(later_ms - earlier_ms >= 3_600_000);
+        for invalid in ["", "1f", "2026-11-21", "yesterday", "9999999h"] {
+            assert!(parse_point(invalid).is_err(), "{invalid}");
+        }
+    }
+}
