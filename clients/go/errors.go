@@ -18,8 +18,8 @@ type Error struct {
 	Message string
 	// Path is the znode that the error is about, if any.
 	Path string
-	// Zxid is the state in which the server found the failure, if known. For [ErrCompacted] it is the oldest zxid from
-	// which a watch can start.
+	// Zxid is the state in which the server found the failure, if known. For [ErrCompacted] of a watch it is the
+	// oldest zxid from which a watch can start.
 	Zxid uint64
 	// RetryAfter is the time to wait before a retry, if the server sent one. It is 0 if MaybeApplied is true: another
 	// call could apply the write twice.

@@ -40,7 +40,8 @@ const (
 	ErrRequestIDForgotten Reason = "REQUEST_ID_FORGOTTEN"
 	// ErrZxidUnknown means that a zxid belongs to another ensemble or to replaced data, or lies in the future.
 	ErrZxidUnknown Reason = "ZXID_UNKNOWN"
-	// ErrCompacted means that the history does not reach back to the start of the watch: start with [Initial].
+	// ErrCompacted means that the history does not reach back to the start of the watch: start with [Initial]. For a
+	// tree, it does not reach back to [AtZxid] or [AtTime]: ask for a later state.
 	ErrCompacted Reason = "COMPACTED"
 	// ErrNoWatcher means that the watch does not exist.
 	ErrNoWatcher Reason = "NO_WATCHER"

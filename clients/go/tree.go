@@ -19,19 +19,21 @@ type TreeNode struct {
 	ACL ACL
 }
 
-// TreeOption is an option of [Client.Tree]: [Depth], [WithData], [WithACLs] or a [Consistency].
+// TreeOption is an option of [Client.Tree]: [Depth], [WithData], [WithACLs], [AtZxid], [AtTime] or a
+// [Consistency].
 type TreeOption interface {
 	applyToTree(*quoratepb.StreamTreeRequest)
 }
 
 // Tree returns a znode and its descendants as of one txn: parents first, siblings ordered by the bytes of their names.
 // Znodes that the caller may not read are left out, with their descendants. If the call fails, the last item is an
-// error.
+// error. With [AtZxid] or [AtTime], Tree returns the znodes as they were.
 func (z *znodes) Tree(ctx context.Context, path string, options ...TreeOption) iter.Seq2[TreeNode, error] {
 	return func(yield func(TreeNode, error) bool) {
-		request := &quoratepb.StreamTreeRequest{Path: path}
-		for _, option := range options {
-			option.applyToTree(request)
+		request, invalid := treeRequest(path, options)
+		if invalid != nil {
+			yield(TreeNode{}, invalid)
+			return
 		}
 		hasStarted, isTokenRejected, deadline := false, false, z.deadline(ctx)
 		yieldNode := func(node *quoratepb.TreeNode) bool {
@@ -62,6 +64,18 @@ func (z *znodes) Tree(ctx context.Context, path string, options ...TreeOption) i
 	}
 }
 
+func treeRequest(path string, options []TreeOption) (*quoratepb.StreamTreeRequest, *Error) {
+	request := &quoratepb.StreamTreeRequest{Path: path}
+	for _, option := range options {
+		_, isPoint := option.(pointOption)
+		if isPoint && request.At != nil {
+			return nil, newError(ErrBadArguments, "a tree has one point in the past: pass AtZxid or AtTime, once")
+		}
+		option.applyToTree(request)
+	}
+	return request, nil
+}
+
 // streamTree returns nil at the end of the tree, and when yield returns false.
 func (z *znodes) streamTree(ctx context.Context, request *quoratepb.StreamTreeRequest,
 	yield func(*quoratepb.TreeNode) bool) *Error {
@@ -76,21 +90,54 @@ func (z *znodes) streamTree(ctx context.Context, request *quoratepb.StreamTreeRe
 	if err != nil {
 		return stream.failure(err)
 	}
+	isPast := request.At != nil
+	hasRoot := false
 	for hasStarted := false; ; hasStarted = true {
+		// Each attempt needs its own confirmation, because it may reach another server.
+		needsConfirmation := isPast && !hasStarted
 		part, err := receive(stream, tree, z.stallTimeout)
 		if err == io.EOF && hasStarted {
+			if isPast && !hasRoot {
+				return newError(ErrProtocol, "the server has sent a tree without its root")
+			}
 			return nil
 		}
 		if err != nil {
-			return stream.failure(err)
+			failure := stream.failure(err)
+			if needsConfirmation && failure.Reason == ErrNoNode {
+				return unconfirmedPastError()
+			}
+			return failure
 		}
 		stream.link.record(stream.connection, part.Header)
+		if needsConfirmation && !confirmsPoint(part, request) {
+			return unconfirmedPastError()
+		}
 		for _, node := range part.Nodes {
+			hasRoot = true
 			if !yield(node) {
 				return nil
 			}
 		}
 	}
+}
+
+// confirmsPoint tells whether a response repeats the point in the past that the request names.
+func confirmsPoint(response *quoratepb.StreamTreeResponse, request *quoratepb.StreamTreeRequest) bool {
+	switch asked := request.At.(type) {
+	case *quoratepb.StreamTreeRequest_AtZxid:
+		repeated, isZxid := response.At.(*quoratepb.StreamTreeResponse_AtZxid)
+		return isZxid && repeated.AtZxid == asked.AtZxid
+	case *quoratepb.StreamTreeRequest_AtTimeMs:
+		repeated, isTime := response.At.(*quoratepb.StreamTreeResponse_AtTimeMs)
+		return isTime && repeated.AtTimeMs == asked.AtTimeMs
+	}
+	return false
+}
+
+// unconfirmedPastError replaces the answer of a server up to 0.1.5, which ignores the point and looks at the present.
+func unconfirmedPastError() *Error {
+	return newError(ErrUnimplemented, "this server cannot read the past: update the servers")
 }
 
 func treeNodeOf(node *quoratepb.TreeNode) TreeNode {
@@ -114,4 +161,28 @@ func Depth(levels int) TreeOption {
 // WithACLs includes the ACL of each znode.
 func WithACLs() TreeOption {
 	return treeOption(func(r *quoratepb.StreamTreeRequest) { r.WithAcl = true })
+}
+
+// pointOption names a point in the past. A tree takes at most one.
+type pointOption func(*quoratepb.StreamTreeRequest)
+
+func (o pointOption) applyToTree(r *quoratepb.StreamTreeRequest) { o(r) }
+
+// AtZxid reads the tree as it was after all txns up to and including this zxid. You get the znodes that you could read
+// then and may read now. It cannot be combined with [AtTime].
+//
+// The call fails with [ErrNoNode] if the znode did not exist then, with [ErrCompacted] if the server's history does not
+// reach back that far, and with [ErrUnimplemented] at a server up to 0.1.5.
+func AtZxid(zxid uint64) TreeOption {
+	return pointOption(func(r *quoratepb.StreamTreeRequest) {
+		r.At = &quoratepb.StreamTreeRequest_AtZxid{AtZxid: zxid}
+	})
+}
+
+// AtTime is like [AtZxid], for the last txn whose time on the leader's clock is not later than this. The time is
+// rounded down to milliseconds.
+func AtTime(at time.Time) TreeOption {
+	return pointOption(func(r *quoratepb.StreamTreeRequest) {
+		r.At = &quoratepb.StreamTreeRequest_AtTimeMs{AtTimeMs: at.UnixMilli()}
+	})
 }

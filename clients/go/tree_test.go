@@ -3,6 +3,7 @@ package quorate
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -77,6 +78,127 @@ func TestTreeWithoutMessageIsAnError(t *testing.T) {
 		}
 		if !errors.Is(last, ErrConnectionLost) {
 			t.Errorf("%v", last)
+		}
+	})
+}
+
+// pastResponse returns a response of a server at zxid 100 that confirms this zxid.
+func pastResponse(zxid uint64, paths ...string) *quoratepb.StreamTreeResponse {
+	response := presentResponse(paths...)
+	response.Zxid = zxid
+	response.At = &quoratepb.StreamTreeResponse_AtZxid{AtZxid: zxid}
+	return response
+}
+
+// presentResponse returns a response as servers up to 0.1.5 send it.
+func presentResponse(paths ...string) *quoratepb.StreamTreeResponse {
+	response := &quoratepb.StreamTreeResponse{Header: header(100), Zxid: 100}
+	for _, path := range paths {
+		response.Nodes = append(response.Nodes, &quoratepb.TreeNode{Path: path})
+	}
+	return response
+}
+
+// readTree returns the number of znodes below and at /a, and the error that has ended them.
+func readTree(t *testing.T, client *Client, options ...TreeOption) (int, error) {
+	znodes := 0
+	for _, err := range client.Tree(t.Context(), "/a", options...) {
+		if err != nil {
+			return znodes, err
+		}
+		znodes++
+	}
+	return znodes, nil
+}
+
+func TestPastTreeWithoutConfirmationIsRefusedAndCancelled(t *testing.T) {
+	for name, test := range map[string]struct {
+		point    TreeOption
+		response *quoratepb.StreamTreeResponse
+	}{
+		"zxid 0 at an older server": {AtZxid(0), presentResponse("/a")},
+		"time 0 at an older server": {AtTime(time.UnixMilli(0)), presentResponse("/a")},
+		"another zxid":              {AtZxid(5), pastResponse(6, "/a")},
+		"another kind of point":     {AtTime(time.UnixMilli(5)), pastResponse(5, "/a")},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var isCancelled atomic.Bool
+			server := &fakeServer{tree: func(stream quoratepb.ZnodeService_StreamTreeServer) error {
+				stream.Send(test.response)
+				<-stream.Context().Done()
+				isCancelled.Store(true)
+				return nil
+			}}
+			znodes, err := readTree(t, connectTo(t, Config{}, server), test.point)
+			if znodes != 0 || !errors.Is(err, ErrUnimplemented) {
+				t.Fatalf("%s: %d znodes, %v", name, znodes, err)
+			}
+			if err.Error() != "UNIMPLEMENTED: this server cannot read the past: update the servers" {
+				t.Errorf("%s: %v", name, err)
+			}
+			synctest.Wait()
+			if !isCancelled.Load() {
+				t.Errorf("%s: the stream is still open", name)
+			}
+		})
+	}
+}
+
+func TestErrorsOfPastTree(t *testing.T) {
+	type attempt struct {
+		confirms bool
+		err      error
+	}
+	noNode := serverError(codes.NotFound, ErrNoNode, nil)
+	busy := serverError(codes.Unavailable, ErrUnavailable, nil)
+	compacted := serverError(codes.OutOfRange, ErrCompacted, nil)
+	for name, test := range map[string]struct {
+		attempts []attempt
+		expected Reason
+	}{
+		"missing at an older server": {[]attempt{{false, noNode}}, ErrUnimplemented},
+		"missing then":               {[]attempt{{true, noNode}}, ErrNoNode},
+		"retry at an older server":   {[]attempt{{true, busy}, {false, noNode}}, ErrUnimplemented},
+		"compacted":                  {[]attempt{{false, compacted}}, ErrCompacted},
+		"no root and no error":       {[]attempt{{true, nil}}, ErrProtocol},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var started atomic.Int32
+			server := &fakeServer{tree: func(stream quoratepb.ZnodeService_StreamTreeServer) error {
+				index := min(int(started.Add(1)), len(test.attempts)) - 1
+				if test.attempts[index].confirms {
+					stream.Send(pastResponse(5))
+				}
+				return test.attempts[index].err
+			}}
+			_, err := readTree(t, connectTo(t, Config{}, server), AtZxid(5))
+			if !errors.Is(err, test.expected) || int(started.Load()) != len(test.attempts) {
+				t.Errorf("%s: %v after %d attempts", name, err, started.Load())
+			}
+		})
+	}
+}
+
+func TestPastTreeKeepsTheNewestZxid(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := &fakeServer{tree: func(stream quoratepb.ZnodeService_StreamTreeServer) error {
+			return stream.Send(pastResponse(0, "/a"))
+		}}
+		client := connectTo(t, Config{}, server)
+		if znodes, err := readTree(t, client, AtZxid(0)); znodes != 1 || err != nil {
+			t.Fatalf("%d znodes, %v", znodes, err)
+		}
+		if bound := client.observed.minZxidAt(0); bound.GetZxid() != 100 {
+			t.Errorf("%v", bound)
+		}
+	})
+}
+
+func TestTreeRejectsTwoPoints(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client := connectTo(t, Config{}, treeServer(1, nil))
+		if _, err := readTree(t, client, AtZxid(0), AtTime(time.Now())); !errors.Is(err, ErrBadArguments) {
+			t.Errorf("%v", err)
 		}
 	})
 }
