@@ -75,7 +75,7 @@ class QuorateError(Exception):
     - `name`: the server's name for the failure if it is more specific than the reason, for example `TOKEN_EXPIRED`.
     - `message`: what failed, and what to do.
     - `path`: the znode that the error is about, if any.
-    - `zxid`: the state in which the server found the failure. For `COMPACTED`: the oldest possible `after` of a watch.
+    - `zxid`: the state in which the server found the failure. For `COMPACTED` of a watch: the oldest possible `after`.
     - `retry_after`: seconds to wait before another attempt, if the server sent them. `None` if the write may have taken
       effect.
     - `maybe_applied`: whether the write may have taken effect although the call failed, or may still do so. It can be

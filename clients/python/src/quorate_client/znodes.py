@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import AsyncIterator, Callable, Iterable
+from datetime import datetime
 
 from quorate_client import messages, requests
 from quorate_client.calls import Calls, Consistency
@@ -27,6 +28,7 @@ from quorate_client.model import (
     tree_node,
 )
 from quorate_client.observed_state import Freshness
+from quorate_client.past import point_in_past, receive_root
 from quorate_client.recipes.update import update
 from quorate_client.resource import Resource
 from quorate_client.retry import Attempts
@@ -174,15 +176,26 @@ class Znodes(Resource):
         data: bool = False,
         acl: bool = False,
         depth: int | None = None,
+        at_zxid: int | None = None,
+        at_time: datetime | None = None,
         consistency: Consistency = "session",
     ) -> AsyncIterator[TreeNode]:
         """Iterates over a znode and its descendants as of one zxid, parents first.
 
         If the connection breaks after the first znode, the iteration raises an error: begin again.
+
+        To read the tree as it was, give `at_zxid` or `at_time`. `at_zxid` is the state with all txns up to and
+        including that zxid. `at_time` needs a time zone, and is the state after the last txn whose time on the leader's
+        clock is not later. You get the znodes that you could read then and may read now. The iteration raises `NoNode`
+        if the znode did not exist then, `COMPACTED` if the server's history does not reach back that far, and
+        `UNIMPLEMENTED` at a server up to 0.1.5.
         """
+        point = point_in_past(at_zxid, at_time)
         context = self._calls.context
         options, freshness = self._calls.read_options(consistency), Freshness(context.observed)
         request = {"path": path, "with_data": data, "with_acl": acl, "depth_max": depth, "options": options}
+        if point is not None:
+            request[point.field] = point.value
         deadline = time.monotonic() + context.timeout
 
         async def start(wait: float) -> tuple[Stream, Message]:
@@ -190,6 +203,8 @@ class Znodes(Resource):
             try:
                 freshness.add_to(options)
                 stream.send(messages.STREAM_TREE.request(**request), is_last=True)
+                if point is not None:
+                    return stream, await receive_root(stream, point, context.stall_timeout)
                 return stream, await stream.receive_within(context.stall_timeout)
             except BaseException:
                 stream.close()
