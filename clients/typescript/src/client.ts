@@ -5,6 +5,7 @@ import type { Calls } from "./calls.js";
 import { errorOfMessage } from "./errors.js";
 import { type OptionNames, OPTIONS } from "./option-names.js";
 import type { CallOptions, ReadOptions } from "./options.js";
+import { PastTree, pointOf } from "./past-tree.js";
 import { ErrorReason } from "./proto/quorate/v1/common_pb.js";
 import { ZnodeService } from "./proto/quorate/v1/znode_pb.js";
 import { Cache, type CacheOptions } from "./recipes/cache.js";
@@ -48,6 +49,16 @@ export interface TreeOptions extends ReadOptions {
   acl?: boolean;
   /** Maximum depth: 0 for the znode alone, 1 for the znode and its children. Default: no limit. */
   depth?: number;
+  /**
+   * Reads the tree as it was after all transactions up to and including this zxid. You get the znodes that you could
+   * read then and may read now. Not with `atTime`. Default: the present tree.
+   *
+   * Fails with `NO_NODE` if the znode did not exist then, with `COMPACTED` if the server's history does not reach back
+   * that far, and with `UNIMPLEMENTED` at a server up to 0.1.5.
+   */
+  atZxid?: bigint;
+  /** Like `atZxid`, for the last transaction whose time on the leader's clock is not later than this. */
+  atTime?: Date;
 }
 
 const { method } = ZnodeService;
@@ -103,12 +114,17 @@ export class ZnodeClient {
     }
   }
 
-  /** Reads a znode and its descendants as of one moment, parents before their children. */
+  /**
+   * Reads a znode and its descendants as of one moment, parents before their children. With `atZxid` or `atTime`, that
+   * moment is in the past.
+   */
   async *tree(path: string, options: TreeOptions = {}): AsyncGenerator<TreeZnode, void, undefined> {
     this.checkOptions("tree", options, OPTIONS.tree);
     const { data: withData, acl: withAcl, depth: depthMax } = options;
-    const request = { path, withData, withAcl, depthMax };
-    yield* this.calls.stream(method.streamTree, request, ({ nodes }) => nodes.map(fromWireTree), options);
+    const at = pointOf(options);
+    const request = { path, withData, withAcl, depthMax, at };
+    const newCheck = at && (() => new PastTree(at));
+    yield* this.calls.stream(method.streamTree, request, ({ nodes }) => nodes.map(fromWireTree), options, newCheck);
   }
 
   /** Counts the descendants of a znode. */

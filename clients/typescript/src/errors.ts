@@ -74,8 +74,8 @@ export class QuorateError extends Error {
   /** The znode that the error is about. */
   declare readonly path?: string;
   /**
-   * Zxid of the state in which the server found the failure. For `COMPACTED`: the oldest zxid after which a watch can
-   * start.
+   * Zxid of the state in which the server found the failure. For `COMPACTED` of a watch: the oldest zxid after which a
+   * watch can start.
    */
   declare readonly zxid?: bigint;
   /** Time to wait before another attempt, if the server sent one. Undefined if the write may have taken effect. */

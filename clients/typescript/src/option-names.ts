@@ -47,7 +47,7 @@ export const OPTIONS = {
   call: namesOf<CallOptions>(call),
   read: namesOf<ReadOptions>(read),
   children: namesOf<ChildrenOptions>({ ...read, stat: true, data: true }),
-  tree: namesOf<TreeOptions>({ ...read, data: true, acl: true, depth: true }),
+  tree: namesOf<TreeOptions>({ ...read, data: true, acl: true, depth: true, atZxid: true, atTime: true }),
   create: namesOf<CreateOptions>({ ...call, ...createProperties, parents: true }),
   set: namesOf<SetOptions>({ ...call, ...setConditions }),
   delete: namesOf<DeleteOptions>({ ...call, ...precondition, recursive: true, recursiveMax: true }),

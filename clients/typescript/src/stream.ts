@@ -38,18 +38,29 @@ export interface StreamLimits {
   isQuiet?: boolean;
 }
 
+/** Checks the course of one stream. An error that a method throws ends the stream as if the server had sent it. */
+export interface ReplyCheck<R> {
+  /** Gets each reply before its items are read. */
+  onReply(reply: R): void;
+  /** Gets the error with which the stream has failed, and may throw another one. */
+  onError(error: unknown): void;
+  /** Is called when the server has ended the stream without an error. */
+  onEnd(): void;
+}
+
 export interface StreamOptions<I extends DescMessage, O extends DescMessage, T> extends StreamLimits {
   /** Returns the requests. They may continue until the stream ends. */
   requests: (stream: StreamHandle) => AsyncIterable<MessageInitShape<I>>;
   /** Returns the items of a reply. An error ends the stream as if the server had sent it. */
   read: (reply: MessageShape<O>) => Iterable<T>;
+  check?: ReplyCheck<MessageShape<O>>;
 }
 
 /** Opens a stream and returns the items of its replies. If the server cannot serve, the client leaves it. */
 export async function* openStream<I extends DescMessage, O extends DescMessage, T>(
   { pool, credentials, freshness, silenceAdvice }: Core,
   method: DescMethodStreaming<I, O>,
-  { requests, read, signals, silenceMaxMs, waitMs = 0, onConnection, isQuiet }: StreamOptions<I, O, T>,
+  { requests, read, check, signals, silenceMaxMs, waitMs = 0, onConnection, isQuiet }: StreamOptions<I, O, T>,
 ): AsyncGenerator<T, void, undefined> {
   const connections = pool.lease();
   const controller = new LinkedAbortController(signals);
@@ -106,9 +117,12 @@ export async function* openStream<I extends DescMessage, O extends DescMessage, 
     const timeSlice = new TimeSlice();
     for (let reply = first; !reply.done; reply = await receive(() => replies.next())) {
       connections.onReply(connection, (reply.value as Reply).header);
+      check?.onReply(reply.value);
       yield* timeSlice.share(read(reply.value));
     }
+    check?.onEnd();
   } catch (error) {
+    check?.onError(error);
     if (accepted && hasReason(error, "AUTH_FAILED")) {
       const newest = await unlessAborted(credentials.replacement(accepted.token, accepted.openedAt), signal);
       if (newest === accepted.token) throw error;
