@@ -11,8 +11,8 @@ import org.jspecify.annotations.Nullable;
  * @param message what failed and what to do, for people
  * @param name the server's name of the reason, if it is more specific than {@code reason}
  * @param path the znode that the failure is about
- * @param zxid zxid of the state in which the server found the failure; for {@link
- *     Reason#COMPACTED}, the oldest possible start of a watch; 0 if unknown
+ * @param zxid zxid of the state in which the server found the failure; for {@link Reason#COMPACTED}
+ *     of a watch, its oldest possible start; 0 if unknown
  * @param retryAfter time to wait before a retry, from the server; null if the write may have taken
  *     effect: another call could apply it twice
  * @param maybeApplied whether a failed write may have taken effect; false for reads

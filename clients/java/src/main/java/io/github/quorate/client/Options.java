@@ -5,6 +5,7 @@ import io.github.quorate.client.internal.Messages;
 import io.github.quorate.client.internal.proto.WatchProto.EventType;
 import io.github.quorate.client.internal.proto.WatchProto.WatchKind;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.Map;
 import java.util.stream.Stream;
 
@@ -63,6 +64,12 @@ public final class Options {
           .forEach((name, value) -> request.setField(fields.findFieldByName(name), value));
     }
     return request;
+  }
+
+  /** Whether one of the options sets this field of a request. */
+  static boolean setsField(String name, Object... options) {
+    return Stream.of(options)
+        .anyMatch(option -> ((RequestFields) option).values().containsKey(name));
   }
 
   /** Creates missing ancestors, as persistent znodes with null data. */
@@ -142,6 +149,26 @@ public final class Options {
   /** Sets the maximum depth: 0 for the znode only, 1 for the znode and its children. */
   public static TreeOption depth(int levels) {
     return RequestFields.of("depth_max", levels);
+  }
+
+  /**
+   * Reads the tree as it was after all transactions up to and including this zxid. You get the
+   * znodes that you could read then and may read now. Not together with {@link #atTime}.
+   *
+   * <p>The call fails with {@link NoNodeException} if the znode did not exist then, with {@link
+   * Reason#COMPACTED} if the server's history does not reach back that far, and with {@link
+   * Reason#UNIMPLEMENTED} at a server up to 0.1.5.
+   */
+  public static TreeOption atZxid(long zxid) {
+    return RequestFields.of("at_zxid", zxid);
+  }
+
+  /**
+   * Does the same as {@link #atZxid}, for the last transaction whose time on the leader's clock is
+   * not later than this. The time is rounded down to milliseconds.
+   */
+  public static TreeOption atTime(Instant time) {
+    return RequestFields.of("at_time_ms", time.toEpochMilli());
   }
 
   /** Watches the znode and all its descendants. Default: the znode only. */

@@ -42,7 +42,7 @@ public enum Reason {
   UNAVAILABLE,
   /** The deadline passed on the server. */
   DEADLINE_EXCEEDED,
-  /** The watch history does not reach back to the start of the watch. */
+  /** The history does not reach back to the start of the watch, or to the point of a tree. */
   COMPACTED,
   /** The client read a watch or a streamed tree too slowly. */
   LAGGED,

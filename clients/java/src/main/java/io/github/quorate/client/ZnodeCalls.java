@@ -10,6 +10,7 @@ import io.github.quorate.client.Options.TreeOption;
 import io.github.quorate.client.internal.Calls;
 import io.github.quorate.client.internal.GrpcFailures;
 import io.github.quorate.client.internal.Messages;
+import io.github.quorate.client.internal.PastTree;
 import io.github.quorate.client.internal.Rpc;
 import io.github.quorate.client.internal.proto.CommonProto;
 import io.github.quorate.client.internal.proto.ZnodeProto.CheckAccessRequest;
@@ -29,6 +30,7 @@ import io.github.quorate.client.internal.proto.ZnodeProto.MultiResult;
 import io.github.quorate.client.internal.proto.ZnodeProto.SetAclRequest;
 import io.github.quorate.client.internal.proto.ZnodeProto.SetDataRequest;
 import io.github.quorate.client.internal.proto.ZnodeProto.StreamTreeRequest;
+import io.github.quorate.client.internal.proto.ZnodeProto.StreamTreeResponse;
 import io.github.quorate.client.internal.proto.ZnodeProto.SyncRequest;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -157,15 +159,28 @@ record ZnodeCalls(Calls calls) implements AsyncZnodeOperations {
 
   @Override
   public CompletableFuture<List<TreeNode>> tree(String path, TreeOption... options) {
+    boolean hasZxid = Options.setsField("at_zxid", (Object[]) options);
+    boolean hasTime = Options.setsField("at_time_ms", (Object[]) options);
+    if (hasZxid && hasTime) {
+      throw new IllegalArgumentException("a tree has one point in the past: pass atZxid or atTime");
+    }
     var request = Options.apply(StreamTreeRequest.newBuilder().setPath(path), (Object[]) options);
-    return calls.collect(
-        Rpc.STREAM_TREE,
-        common -> request.setOptions(common).build(),
-        replies ->
-            replies.stream()
-                .flatMap(reply -> reply.getNodesList().stream())
-                .map(Messages::treeNode)
-                .toList());
+    Function<CommonProto.RequestOptions, StreamTreeRequest> withOptions =
+        common -> request.setOptions(common).build();
+    if (hasZxid || hasTime) {
+      return calls.collect(
+          PastTree.rpc(request.build()),
+          withOptions,
+          replies -> PastTree.requireRoot(treeNodes(replies)));
+    }
+    return calls.collect(Rpc.STREAM_TREE, withOptions, ZnodeCalls::treeNodes);
+  }
+
+  private static List<TreeNode> treeNodes(List<StreamTreeResponse> replies) {
+    return replies.stream()
+        .flatMap(reply -> reply.getNodesList().stream())
+        .map(Messages::treeNode)
+        .toList();
   }
 
   @Override

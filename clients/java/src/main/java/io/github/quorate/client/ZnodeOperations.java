@@ -104,7 +104,12 @@ public interface ZnodeOperations {
     return Blocking.await(awaited().childPage(path, after, limit, options));
   }
 
-  /** Reads a znode and its descendants from one state, parents first. */
+  /**
+   * Reads a znode and its descendants from one state, parents first. With {@link Options#atZxid} or
+   * {@link Options#atTime}, that is a state of the past.
+   *
+   * @throws IllegalArgumentException if the options name both a zxid and a time
+   */
   default List<TreeNode> tree(String path, TreeOption... options) {
     return Blocking.await(awaited().tree(path, options));
   }

@@ -117,6 +117,9 @@ final class Connection {
               response -> {
                 call.onResponse(System.nanoTime());
                 onReply(call.rpc().header().apply(response));
+                if (responses.isEmpty()) {
+                  call.checkConfirmation(response);
+                }
                 responses.add(response);
                 call.offerToPoll(response, delays);
               });
@@ -130,7 +133,12 @@ final class Connection {
         (done, status) -> {
           if (status != null) {
             onError(status);
-            call.fail(GrpcFailures.ofStatus(status));
+            AttemptFailure failure = GrpcFailures.ofStatus(status);
+            if (responses.isEmpty()) {
+              call.failBeforeResponse(failure);
+            } else {
+              call.fail(failure);
+            }
           } else if (responses.isEmpty()) {
             call.fail(AttemptFailure.of(Reason.PROTOCOL, "the server sent no response"));
           } else {
