@@ -42,28 +42,28 @@ test("the changes of a deleted subtree are grouped by transaction", async (t) =>
   const server = await Server.start(t);
   const client = new Client(server.http);
   await client.put({ "/app/color": "green", "/apple": "" });
-  for (let shade = 0; shade < 10; shade++) await client.put({ "/app/color": `blue ${Math.min(shade, 8)}` });
+  for (let shade = 0; shade < 20; shade++) await client.put({ "/app/color": `blue ${Math.min(shade, 18)}` });
   await client.multi(Array.from({ length: 1500 }, (_, at) => ({ op: "create", path: `/app/n${at}`, data: "" })));
   const page = await openConsole(t, server.http, "#/tree/app");
-  await link(page, "Changes").click();
+  await link(page, "History").click();
   const txns = page.locator(".transaction");
   await shows(txns.first(), /^zxid 0x\w+: 1,500 created$/);
   await shows(txns.nth(1), "version only");
-  await shows(txns.nth(2), "blue 7");
+  await shows(txns.nth(2), "blue 17");
   await client.delete("/app");
   await button(page, "Refresh").click();
   await shows(txns.first(), /: 1,502 deleted$/);
 
   await page.reload();
   await shows(txns.first(), /^2\d{3}-\d\d-\d\d /);
-  await shows(page, /history of this subtree after zxid 0x/);
+  await shows(page, /history after zxid 0x.*Authors are missing/);
   await button(txns.first(), "Show more of this transaction").click();
-  await txns.first().getByRole("listitem").nth(209).waitFor();
+  await txns.first().getByRole("listitem").nth(204).waitFor();
   await button(page, "Show older changes").click();
   await shows(txns.last(), /: 2 created$/);
-  assert.equal(await txns.count(), 13);
+  assert.equal(await txns.count(), 23);
   await link(txns.last(), "/app/color").click();
-  await shows(page, "Version 10");
+  await shows(page, "Version 20");
 });
 
 test("the tree follows changes, also across a killed server and in a tab that was hidden", async (t) => {

@@ -168,7 +168,7 @@ test("compressed, binary and large values", async (t) => {
 test("the history restores an old value, also of a deleted znode", async (t) => {
   const { client, page } = await start(t, { "/a": "v0" }, "#/tree/a?tab=history");
   for (let version = 1; version <= 25; version++) await client.put({ "/a": `v${version}` });
-  await shows(page.getByRole("list"), "Version 25");
+  await shows(page.locator(".transaction"), "Version 25");
   // The history can be ahead of the value, which the dialog compares with.
   await page.reload();
   await button(page, "Show older changes").click();
@@ -177,7 +177,7 @@ test("the history restores an old value, also of a deleted znode", async (t) => 
   await save(page);
   assert.equal(await client.get("/a"), "v1");
   await client.delete("/a");
-  await shows(page.getByRole("list"), "deleted");
+  await shows(page.locator(".transaction"), "deleted");
   await button(page, "Restore version 26").click();
   await save(page);
   assert.equal(await client.get("/a"), "v1");

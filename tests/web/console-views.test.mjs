@@ -72,7 +72,7 @@ async function fill(client) {
 }
 
 test("views of the tree", async (t) => {
-  const server = await Server.start(t);
+  const server = await Server.start(t, { args: ["--record-authors"] });
   const client = new Client(server.http);
   const page = await openConsole(t, server.http);
   await check(page, "tree-empty", "Live");
@@ -96,8 +96,7 @@ test("views of the tree", async (t) => {
   await button(page, "Take theirs").click();
   await link(page, "History").click();
   await check(page, "history", "Restore version 1");
-  await link(page, "Changes").click();
-  await check(page, "changes", "history of this subtree");
+  await checkDialog(page, button(page, "Go back to before this").nth(1), "undo", "1 changed");
   await link(page, "Stat").click();
   await check(page, "stat", "The txn that wrote it");
   await link(page, "ACL").click();

@@ -14,7 +14,10 @@ const PATH_BYTES_MAX = 4096;
 const ACL_ENTRIES_MAX = 128;
 const ACL_ENTRY_BYTES_MAX = 512;
 
-/** Returns the top path, and the znodes without the ephemeral ones, parents first. @param {Bytes} bytes */
+/**
+ * Returns the top path, its tenant if it had one, and the znodes without the ephemeral ones, parents first.
+ * @param {Bytes} bytes
+ */
 export function parseExport(bytes) {
   const text = toText(bytes);
   const lines = text
@@ -65,7 +68,8 @@ export function parseExport(bytes) {
     checkLimits(entry);
     znodes.set(path, { path, data, encoding, mode, ttl_ms: mode === "ttl" ? ttl_ms : undefined, acl, stat });
   }
-  return { top, znodes: [...znodes.values()] };
+  const { tenant } = /** @type {{ tenant?: unknown }} */ (znodes.get(top)?.stat ?? {});
+  return { top, tenant: typeof tenant === "string" ? tenant : undefined, znodes: [...znodes.values()] };
 }
 
 /** With a misspelt `acl`, a znode would be open to all clients. @param {Copy} znode */

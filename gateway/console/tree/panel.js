@@ -20,7 +20,6 @@ import { importZnodes } from "./actions/import.js";
 import { draftOf } from "./drafts.js";
 import { passwordOffer } from "./password.js";
 import { aclTab } from "./tabs/acl.js";
-import { changesTab } from "./tabs/changes.js";
 import { childrenTable } from "./tabs/children.js";
 import { historyTab } from "./tabs/history.js";
 import { quotaTab } from "./tabs/quota.js";
@@ -52,7 +51,6 @@ const TABS = [
   { name: "", title: "Value", show: overviewTab },
   { name: "space", title: "Space", show: spaceTab },
   { name: "history", title: "History", show: historyTab },
-  { name: "changes", title: "Changes", show: changesTab },
   { name: "stat", title: "Stat", show: statTab },
   { name: "acl", title: "ACL", show: aclTab },
   { name: "quota", title: "Quota", show: quotaTab },
@@ -106,8 +104,10 @@ export class ZnodePanel {
 
   /** @param {string | null} name */
   showTab(name) {
+    // Saved links may have the name that the history of a subtree has up to 0.1.5.
+    const wanted = name === "changes" ? "history" : name;
     this.#tab =
-      this.#availableTabs().find((tab) => tab.name === name) ?? /** @type {(typeof TABS)[number]} */ (TABS[0]);
+      this.#availableTabs().find((tab) => tab.name === wanted) ?? /** @type {(typeof TABS)[number]} */ (TABS[0]);
     this.#draw();
   }
 
@@ -150,8 +150,9 @@ export class ZnodePanel {
       }),
     );
     const { name, show } = this.#tab;
-    const isOfPast = name === "history" || name === "changes";
-    const hasContent = this.znode || (isDenied ? name === "acl" : isOfPast || (name === "" && draftOf(this.path)));
+    this.element.dataset.tab = name;
+    const hasContent =
+      this.znode || (isDenied ? name === "acl" : name === "history" || (name === "" && draftOf(this.path)));
     const tab = hasContent ? show : isDenied ? deniedTab : missingTab;
     if (this.#shown?.tab !== tab) {
       this.#body.replaceChildren();
@@ -272,7 +273,7 @@ function missingTab(root, subject) {
       "This znode does not exist",
       "If it was deleted recently, its ",
       history,
-      " has its last value.",
+      " can bring it back.",
     );
     if (subject.allowsCreating()) advice.append(button([icon("plus"), "Create it"], create));
     draw(root, advice);

@@ -46,7 +46,9 @@ export function contentDiff(before, after) {
 
 /** @param {string} before @param {string} after */
 export function textDiff(before, after, remark = "") {
-  const split = (/** @type {string} */ text) => (text === "" ? [] : text.split("\n"));
+  // A final line break ends a line, and begins no empty one. It shows only if the other text lacks it.
+  const endsAlike = [before, after].every((text) => text === "" || text.endsWith("\n"));
+  const split = (/** @type {string} */ text) => text.split("\n").slice(0, endsAlike || text === "" ? -1 : undefined);
   const lines = diffLines(split(before), split(after));
   const isChanged = (/** @type {Line} */ line) => line.sign !== " ";
   const partners = pairLines(lines);

@@ -34,6 +34,8 @@ export async function copyZnodes(tops, verb) {
   const masked = znodes.find(hasHiddenDigest);
   if (masked) throw new Error(`the ACL of ${masked.path} has digests that you may not see, so it cannot be kept`);
   if (znodes.length === 0) throw new Error("there is nothing to copy");
+  const parents = await readAll([...new Set(tops.map(parentOf))].map((path) => ({ op: "exists", path })));
+  const parentStats = new Map(parents.map(({ path, stat }) => [path, stat ?? undefined]));
   const quotas = await offerQuotas(tops, verb);
   const [single] = tops.length === 1 ? tops : [];
   const target = nameInput({ required: true, autofocus: true, value: single ?? commonTopOf(tops.map(parentOf)) });
@@ -48,7 +50,8 @@ export async function copyZnodes(tops, verb) {
       if (to === top) throw new Error(`${top} is there already: change the path`);
       if (isMove && tops.some((source) => isWithin(to, source))) throw new Error(`${to} is inside of what is moved`);
       const own = znodes.filter(({ path }) => isWithin(path, top));
-      return own.map((znode) => ({ ...znode, path: rebase(znode.path, top, to) }));
+      const parentStat = nameOf(to) === nameOf(top) ? parentStats.get(parentOf(top)) : undefined;
+      return own.map((znode) => ({ ...znode, path: rebase(znode.path, top, to), parentStat }));
     });
     const planned = await planCreations(copies);
     return { ...planned, ...(await withCounters(planned.operations, copies)), copies };

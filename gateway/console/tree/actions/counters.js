@@ -11,11 +11,11 @@ import { parentOf } from "../../data/paths.js";
 const UNSUPPORTED =
   "Not all servers support copies of queues and containers, so new sequence numbers may be below the copied ones, and empty containers stay. Update the servers first.";
 
-/** For a parent whose stat is not known: the range of ZooKeeper's sequence numbers. */
-const CREATIONS_ASSUMED = 2 ** 31;
+/** For a parent whose stat a file lacks. Ten digits that do not begin with 0 are more likely a time or a date. */
+const CREATIONS_ASSUMED = 1_000_000_000;
 
 /** The `ttl_ms` that stands for the directory of a lock. */
-const LOCK_DIRECTORY = 999_999_999_937;
+export const LOCK_DIRECTORY = 999_999_999_937;
 
 /** The number of children ever created. `cversion` also counts deletions, and wraps. @param {Copy} copy */
 function creationsOf({ path, stat }) {
@@ -32,9 +32,14 @@ const instruction = (/** @type {string} */ id) => ({ scheme: "subtree", id, perm
  * @returns {Promise<{ operations: Api.Operation[], warning?: string }>}
  */
 export async function withCounters(plain, copies) {
-  const creations = new Map(copies.map((copy) => [copy.path, creationsOf(copy)]));
-  const isNumbered = (/** @type {string} */ path) =>
-    creations.has(path) && Number(/\d{10}$/.exec(path)?.[0]) < (creations.get(parentOf(path)) ?? CREATIONS_ASSUMED);
+  const byPath = new Map(copies.map((copy) => [copy.path, copy]));
+  /** Whether the name ends with a number that the parent of the original has given out. @param {string} path */
+  function isNumbered(path) {
+    const parent = byPath.get(parentOf(path));
+    const outside = { path: parentOf(path), stat: byPath.get(path)?.parentStat };
+    const creations = parent ? (creationsOf(parent) ?? CREATIONS_ASSUMED) : (creationsOf(outside) ?? 0);
+    return byPath.has(path) && Number(/\d{10}$/.exec(path)?.[0]) < creations;
+  }
   const containers = copies.filter(({ mode, ttl_ms }) => mode === "container" || ttl_ms === LOCK_DIRECTORY);
   const emptied = new Set(containers.filter(creationsOf).map(({ path }) => path));
   for (const { path } of copies) emptied.delete(parentOf(path));

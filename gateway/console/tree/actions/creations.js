@@ -26,7 +26,11 @@ import { placeOf, placesAbove } from "../places.js";
 
 /** @import { Entries } from "../../data/acls.js" */
 /** @import { Child } from "../../ui/dom.js" */
-/** @typedef {Partial<Api.TreeNode> & { path: string }} Copy */
+/**
+ * A znode to create. The top of a copy may have the stat of its original's parent, which shows whether it is an item of
+ * a queue.
+ * @typedef {Partial<Api.TreeNode> & { path: string, parentStat?: Api.Stat }} Copy
+ */
 /** @typedef {Awaited<ReturnType<typeof planCreations>>} Plan */
 
 /** What a caller without an identity needs to finish a deferred parent. */

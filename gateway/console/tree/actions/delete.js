@@ -26,7 +26,7 @@ export async function deleteZnodes(tops) {
         `This includes ${format.count(ephemerals, "ephemeral znode")} of running clients. The holder of a lock may go on working without it.`,
       ),
     quotas.view,
-    h.p({ class: "muted" }, "Deleting cannot be undone. To keep a copy, export the znodes first."),
+    h.p({ class: "muted" }, "The tab History can undo this only for a while. To keep a copy, export the znodes first."),
   ];
   const operations = deletions(znodes);
   /** @param {(text: string) => void} progress */

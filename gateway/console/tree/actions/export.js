@@ -1,5 +1,6 @@
 // Downloads subtrees as JSON lines, in the format of `quorate export`.
 
+import { account } from "../../account/account.js";
 import { connection } from "../../api/request.js";
 import { getTree } from "../../api/znodes.js";
 import { hasHiddenDigest } from "../../data/acls.js";
@@ -25,7 +26,8 @@ export async function exportZnodes(tops) {
   const lines = [
     { quorate_export: 1, path: top, zxid, cluster_id: connection.newest.split(":")[0] },
     ...znodes.map(({ path, data, encoding, mode, ttl_ms, acl, stat }) => {
-      return { path, data, encoding, mode, ttl_ms, acl, stat };
+      const tenant = (path === top && account.caller?.tenant) || undefined;
+      return { path, data, encoding, mode, ttl_ms, acl, stat: { ...stat, tenant } };
     }),
     { end: { znodes: znodes.length } },
   ];

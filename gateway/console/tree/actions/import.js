@@ -1,27 +1,24 @@
 // Imports an export. A preview shows all that changes, and nothing is written before the user confirms it.
 
+import { account } from "../../account/account.js";
 import { isProblem } from "../../api/request.js";
 import { toTransactions, transact } from "../../api/znodes.js";
 import { hasHiddenDigest, isOpen, isPrivate, OPEN, protects } from "../../data/acls.js";
 import { areEqual, decode } from "../../data/bytes.js";
-import { openContent } from "../../data/content.js";
 import { parseExport } from "../../data/export-file.js";
 import { isReserved, lineageOf, rebase, typedPath } from "../../data/paths.js";
 import { ask } from "../../ui/dialog.js";
-import { contentDiff } from "../../ui/diff-view.js";
 import { h } from "../../ui/dom.js";
 import * as format from "../../ui/format.js";
-import { badge, checkbox, empty, field, nameInput, note, notify } from "../../ui/parts.js";
+import { checkbox, empty, field, nameInput, note, notify } from "../../ui/parts.js";
 import { withCounters } from "./counters.js";
 import { exposureWarning, gainsWarning, planCreations } from "./creations.js";
+import { preview } from "./preview.js";
 import { applyInSteps, readSubtrees } from "./subtrees.js";
 import { throwawayPassword } from "./throwaway-password.js";
 
 /** @import { Copy } from "./creations.js" */
-/** @typedef {{ path: string, before?: Api.TreeNode, after?: Copy }} Change */
-
-/** The preview lists this many changes of each kind, and counts the others. */
-const LISTED_MAX = 200;
+/** @import { Change } from "./preview.js" */
 
 /** Size of data that all servers accept. */
 const USUAL_DATA_BYTES = 1_048_487;
@@ -45,19 +42,31 @@ export async function importZnodes(selected) {
   ];
 
   async function run() {
-    const { top, znodes } = parseExport(new Uint8Array((await file.files?.[0]?.arrayBuffer()) ?? new ArrayBuffer(0)));
+    const { top, tenant, znodes } = parseExport(
+      new Uint8Array((await file.files?.[0]?.arrayBuffer()) ?? new ArrayBuffer(0)),
+    );
     await checkLargeData(znodes);
     const to = target.value.trim() ? typedPath(target.value) : top;
     const moved = znodes.map((znode) => ({ ...znode, path: rebase(znode.path, top, to) }));
-    return compare(
+    const plan = await compare(
       to,
       moved.filter(({ path }) => to !== "/" || !isReserved(path)),
       { deletesOthers: deletes.checked, reveals: reveals.checked, inherits: inherits.checked },
     );
+    return { ...plan, warnings: [tenantWarning(tenant, to), ...plan.warnings] };
   }
 
   const plan = await ask({ title: "Import znodes", body, choices: [{ label: "Preview", run }] });
   return plan && confirm(plan);
+}
+
+/** Warns if the export of a tenant goes to another place. @param {string | undefined} from @param {string} top */
+function tenantWarning(from, top) {
+  // A super user can also reach a tenant by its path.
+  const to = account.caller?.tenant || /^\/tenants\/([^/]+)/.exec(top)?.[1];
+  const place = to ? `into the tenant ${to}` : "outside of all tenants";
+  if (!from || from === to) return undefined;
+  return `This file is from the tenant ${from}, but its znodes go ${place}, where other callers can read them.`;
 }
 
 /** The limit of data is a setting, so large data is tried in a txn that cannot succeed. @param {Copy[]} znodes */
@@ -140,26 +149,14 @@ async function compare(top, wanted, { deletesOthers, reveals, inherits }) {
 
 /** @param {Awaited<ReturnType<typeof compare>>} plan */
 function confirm({ top, created, changed, deleted, total, unchanged, operations, password, warnings, exposure }) {
-  const kinds = /** @type {const} */ ([
-    ["new", "good", created],
-    ["changed", "accent", changed],
-    ["deleted", "bad", deleted],
-  ]);
-  const counts = kinds.map(([name, , changes]) => `${format.number(changes.length)} ${name}`).join(", ");
+  const { counts, list } = preview({ created, changed, deleted });
   const steps = toTransactions(operations).length;
-  const lists = kinds.flatMap(([name, tone, changes]) => [
-    ...changes.slice(0, LISTED_MAX).map((change) => changeView(badge(name, tone), change)),
-    changes.length > LISTED_MAX &&
-      h.p({ class: "muted" }, `and ${format.number(changes.length - LISTED_MAX)} more ${name}`),
-  ]);
   const body = [
     h.p(h.strong(counts), `, ${format.number(unchanged)} unchanged. Existing znodes keep their ACLs.`),
     ...exposure,
     ...warnings.map((text) => text && note("warn", text)),
     steps > 1 && note("warn", `This takes ${steps} txns. If one fails, the earlier ones stay: repeat the import then.`),
-    steps > 0
-      ? h.div({ class: "changes" }, lists)
-      : empty("Nothing to import", unchanged === total && "The znodes are as in the file."),
+    steps > 0 ? list : empty("Nothing to import", unchanged === total && "The znodes are as in the file."),
   ];
   /** @param {(text: string) => void} progress */
   async function run(progress) {
@@ -171,14 +168,4 @@ function confirm({ top, created, changed, deleted, total, unchanged, operations,
   }
   const choices = steps > 0 ? [{ label: "Import", run, isDangerous: deleted.length > 0 }] : [];
   return ask({ title: `Import to ${top}?`, body, choices, isWide: true });
-}
-
-/** The differences are made when the user opens the change. @param {HTMLElement} kind @param {Change} change */
-function changeView(kind, { path, before, after }) {
-  const details = h.details(h.summary(kind, " ", h.code(path)));
-  details.ontoggle = async () => {
-    details.ontoggle = null;
-    details.append(contentDiff(await openContent(decode(before ?? {})), await openContent(decode(after ?? {}))));
-  };
-  return details;
 }

@@ -1,99 +1,171 @@
-// The tab "History": the changes that the server still has, each with its differences.
+// The tab "History": the transactions that have changed the znode or those below it, with their authors.
 
+import { may } from "../../account/account.js";
 import { getHistory } from "../../api/znodes.js";
 import { areEqual, decode } from "../../data/bytes.js";
 import { openContent } from "../../data/content.js";
+import { isReserved } from "../../data/paths.js";
 import { contentDiff } from "../../ui/diff-view.js";
 import { draw, h } from "../../ui/dom.js";
 import * as format from "../../ui/format.js";
-import { button, changeBadge, empty, failure, loading, manual, muted } from "../../ui/parts.js";
+import { badge, button, changeBadge, checkbox, empty, failure, loading, manual, muted } from "../../ui/parts.js";
+import { linkWith } from "../../ui/route.js";
+import { Latest } from "../../ui/timing.js";
 import { save } from "../actions/save.js";
+import { undo } from "../actions/undo.js";
 
-/** @import { Data } from "../../data/bytes.js" */
-
-/** The number of changes that are shown at first, and that "Show older changes" adds. */
+/** The number of transactions that are shown at first and that a click adds. */
 const STEP = 20;
 
-/** @type {import("../panel.js").Tab} */
-export function historyTab(root, subject, signal) {
-  let wanted = STEP;
-  /** @type {string | undefined} What the present list depends on. */
-  let shownFor;
-  let isLoading = false;
-  draw(root, loading());
+/** The number of changes of one transaction that are shown at first, and that a click adds. */
+const CHANGES_FIRST = 5;
+const CHANGES_STEP = 200;
 
-  async function update() {
-    const state = [subject.znode?.stat.mzxid, mayRestore(), wanted].join();
-    if (state === shownFor || isLoading) return;
-    isLoading = true;
+/** The number of pages that a click reads at most. Each has up to 1,000 changes, or about 1 MiB. */
+const PAGES_MAX = 20;
+
+/** @type {Record<string, string>} The authors that have no identity. */
+const NAMELESS = { anonymous: "an anonymous caller", expiry: "expiry", server: "the servers" };
+
+/** @type {import("../panel.js").Tab} */
+export function historyTab(root, subject, tabSignal) {
+  const reads = new Latest(tabSignal);
+  const withDescendants = h.input({ type: "checkbox", checked: true, onchange: () => show() });
+  const refresh = button("Refresh", () => show(), { class: "small" });
+  const list = h.div(loading());
+  root.append(h.div({ class: "row" }, checkbox("With the znodes below", withDescendants), refresh), list);
+  /** @type {Map<string, number>} How many changes of a transaction the user has asked for. */
+  const lengths = new Map();
+  let wanted = STEP;
+
+  /**
+   * Reads on after `last`, until the `wanted` transactions are complete.
+   * @param {Api.PastChange[]} changes @param {Api.History} [last]
+   */
+  async function show(changes = [], last) {
+    const signal = reads.start();
+    const grouped = () => [...Map.groupBy(changes, (change) => change.zxid).values()];
     try {
-      const { changes, hasMore } = await read(subject.path, wanted, signal);
-      const items = await Promise.all(changes.map((change, at) => item(change, changes[at + 1], hasMore)));
-      const more = button("Show older changes", () => ((wanted += STEP), update()), { "data-key": "more" });
-      const limit = [
-        "Servers keep only the newest changes of all znodes together, so a busy ensemble ",
-        manual("using/search.md#history-of-a-znode", "forgets sooner"),
-        ".",
-      ];
+      // A transaction is complete only when an older one follows.
+      for (let pages = 0; pages < PAGES_MAX && last?.next_page_token !== null && grouped().length <= wanted; pages++) {
+        const query = { recursive: withDescendants.checked, limit: 1000, page_token: last?.next_page_token };
+        last = await getHistory(subject.path, query, signal);
+        changes = changes.concat(last.changes);
+      }
+      const txns = grouped();
+      const shown = txns.slice(0, wanted);
+      const hasPages = Boolean(last?.next_page_token);
+      const redraw = () => show(changes, last);
+      const items = await Promise.all(
+        shown.map((txn) => transaction(txn, changes, hasPages && txn === txns.at(-1), redraw)),
+      );
       if (signal.aborted) return;
-      if (items.length === 0) draw(root, empty("No recent changes", limit));
-      else draw(root, h.ol({ class: "history" }, items), hasMore ? more : h.p({ class: "muted" }, limit));
-      shownFor = state;
+      draw(
+        list,
+        items.length > 0 ? items : empty("No recent changes"),
+        (hasPages || txns.length > wanted) && button("Show older changes", () => ((wanted += STEP), redraw())),
+        limits(last?.since_zxid, shown.flat()),
+      );
     } catch (error) {
-      if (!signal.aborted) draw(root, failure(error));
-    } finally {
-      isLoading = false;
+      if (!signal.aborted) draw(list, failure(error));
     }
-    // The znode may have changed meanwhile.
-    if (shownFor === state) update();
+  }
+
+  /**
+   * @param {Api.PastChange[]} changes Those of one transaction. @param {Api.PastChange[]} all
+   * @param {boolean} mayGoOn @param {() => unknown} redraw
+   */
+  async function transaction(changes, all, mayGoOn, redraw) {
+    const { zxid, time, author } = /** @type {Api.PastChange} */ (changes[0]);
+    const length = lengths.get(zxid) ?? CHANGES_FIRST;
+    const kinds = [...Map.groupBy(changes, (change) => change.type)];
+    const counts = kinds.map(([type, same]) => `${format.number(same.length)} ${type}`).join(", ");
+    const more = () => (lengths.set(zxid, length + CHANGES_STEP), redraw());
+    const goBack = async () => (await undo(subject.path, zxid)) && (subject.refresh(), show());
+    const isUndoable = may.write() && changes.some(({ mode, path = "/" }) => mode === "persistent" && !isReserved(path));
+    return h.section(
+      { class: "transaction", "data-key": zxid },
+      h.div(
+        { class: "row" },
+        h.h2(time ? format.time(Date.parse(time)) : "Transaction"),
+        author && authorView(author),
+        h.span({ class: "grow" }),
+        isUndoable && button("Go back to before this", goBack, { class: "small" }),
+      ),
+      h.p({ class: "muted" }, "zxid ", h.code(zxid), `: ${mayGoOn ? "at least " : ""}${counts}`),
+      h.ol({ class: "history" }, await Promise.all(changes.slice(0, length).map((change) => item(change, all)))),
+      changes.length > length && button("Show more of this transaction", more, { class: "small" }),
+    );
   }
 
   const mayRestore = () => (subject.znode ? subject.allows("w") : subject.allowsCreating());
 
-  /** @param {string} label @param {Data} data */
-  function restore(label, data) {
+  /** Offers to write the value of one change of the selected znode again. @param {Api.PastChange} change */
+  function restoreButton(change) {
+    const data = decode(change);
     const isPresent = subject.znode && areEqual(subject.znode.data, data);
     const run = async () => (await save(subject.path, subject.znode, data), subject.refresh());
-    return mayRestore() && !isPresent && button(label, run, { class: "small" });
+    return mayRestore() && !isPresent && button(`Restore version ${change.stat.version}`, run, { class: "small" });
   }
 
-  /** @param {Api.PastChange} change @param {Api.PastChange | undefined} older @param {boolean} hasMore */
-  async function item(change, older, hasMore) {
-    const { type, zxid, index, stat } = change;
-    const source = type === "created" ? {} : (change.previous ?? older);
-    const [before, after] = [source ? decode(source) : null, decode(change)];
-    const isDeletion = type === "deleted";
+  /** @param {Api.PastChange} change @param {Api.PastChange[]} all */
+  async function item(change, all) {
+    const { type, path, mode, stat } = change;
+    const isSelected = path === subject.path;
+    const before = dataBefore(change, all);
+    const after = decode(change);
+    const [was, is] = await Promise.all([openContent(before ?? null), openContent(after)]);
+    const isSame = type === "changed" && before !== undefined && areEqual(before, after);
     const head = h.div(
       { class: "row" },
       changeBadge(type),
-      !isDeletion && [h.strong(`Version ${stat.version}`), h.span(format.time(stat.mtime_ms))],
-      muted("zxid ", h.code(zxid)),
-      h.span({ class: "grow" }),
-      !older && !hasMore && before && restore("Restore the value before", before),
-      !isDeletion && restore(`Restore version ${stat.version}`, after),
+      isSelected ? h.strong(path) : h.a({ href: linkWith({ tab: "history" }, path) }, path),
+      mode && mode !== "persistent" && badge(mode),
+      isSelected &&
+        type !== "deleted" && [muted(`Version ${stat.version}`), h.span({ class: "grow" }), restoreButton(change)],
     );
-    const [was, is] = await Promise.all([openContent(before), openContent(after)]);
-    const hasDiff = was.bytes.length + is.bytes.length > 0;
-    const remark = !source && h.p({ class: "muted" }, "The value before was null, or is not kept.");
-    return h.li({ "data-key": `${zxid}.${index}` }, head, remark, hasDiff && contentDiff(was, is));
+    return h.li(
+      head,
+      before === undefined && h.p({ class: "muted" }, "The server has restarted since, and lacks the value before."),
+      isSame ? h.p({ class: "muted" }, "version only") : was.bytes.length + is.bytes.length > 0 && contentDiff(was, is),
+    );
   }
 
-  return update;
+  /** @type {string | undefined} What the present list depends on. */
+  let shownFor;
+  // Changes below the znode do not move the list while the user reads it.
+  return () => {
+    const state = [subject.znode?.stat.mzxid, mayRestore()].join();
+    if (state !== shownFor) show();
+    shownFor = state;
+  };
 }
 
 /**
- * A page may be empty although older changes follow.
- * @param {string} path @param {number} wanted @param {AbortSignal} signal
+ * The data before a change; `undefined` if it is not known. A change that the server has read from its log has neither
+ * that data nor a mode.
+ * @param {Api.PastChange} change @param {Api.PastChange[]} all Newest first.
  */
-async function read(path, wanted, signal) {
-  /** @type {Api.PastChange[]} */
-  const changes = [];
-  /** @type {string | null | undefined} */
-  let token;
-  do {
-    const page = await getHistory(path, { limit: Math.min(wanted - changes.length, 1000), page_token: token }, signal);
-    changes.push(...page.changes);
-    token = page.next_page_token;
-  } while (token && changes.length < wanted);
-  return { changes, hasMore: token != null };
+function dataBefore(change, all) {
+  const { type, path, mode, stat, previous } = change;
+  if (previous) return decode(previous);
+  if (mode || type === "created" || (type === "deleted" && stat.data_length === 0)) return null;
+  const older = all.slice(all.indexOf(change) + 1).find((other) => other.path === path);
+  return older && decode(older);
+}
+
+/** @param {Api.Author} author */
+function authorView({ kind, identity }) {
+  const warning = h.span({ title: "Any client can choose this name with a password" }, badge("unverified", "warn"));
+  const name = identity === undefined ? (NAMELESS[kind] ?? kind) : h.strong(identity);
+  return h.span({ class: "author" }, "by ", name, kind === "unverified" && [" ", warning]);
+}
+
+/** Says what the history lacks. @param {string | undefined} since @param {Api.PastChange[]} shown */
+function limits(since, shown) {
+  const history = manual("using/history.md", "history");
+  const setting = manual("using/history.md#who-made-a-change", "record_authors");
+  const reach = ["The server has the ", history, " after zxid ", h.code(since), ". A busy ensemble forgets sooner."];
+  const authors = [" Authors are missing: the servers record them only with the setting ", setting, "."];
+  return h.p({ class: "muted limits" }, reach, shown.some((change) => !change.author) && authors);
 }
