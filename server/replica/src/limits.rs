@@ -106,6 +106,10 @@ pub const CUT_OFF_AFTER_MS: u64 = 1_000;
 /// server. The wait is not 0, so that clients do not retry without a pause.
 pub const CUT_OFF_WAIT_MS: u64 = 200;
 
+/// How far the time of a tree of the past may be in the future, in milliseconds: more than the error of a client's
+/// clock, and less than that of a wrong time zone.
+pub const CLIENT_CLOCK_LEAD_MS_MAX: i64 = 60_000;
+
 /// A write that waits for a leader is rejected this long before its deadline, in milliseconds. So the client learns in
 /// time that the write was not applied.
 pub const REFUSAL_MARGIN_MS: u64 = 250;

@@ -199,6 +199,11 @@ impl Replica {
                 // later requests of the outbox continue.
                 response.unwrap_or(Ok(Reply::WatchDone))
             }
+            LocalOp::StreamTree(StreamTree { at: Some(PointInTime::TimeMs(time_ms)), .. })
+                if is_in_future(time_ms, cx) =>
+            {
+                Err(Error::new(Code::BadArguments, "that time is still in the future; check its time zone"))
+            }
             LocalOp::StreamTree(wanted) => {
                 match self.watches.stream_tree(&mut cx.tree, outbox, tag, &request.caller, &wanted) {
                     // The stream itself emits the reply, after the last znode.
@@ -259,4 +264,11 @@ fn use_of_local(op: &LocalOp) -> SessionUse {
         LocalOp::Touch => SessionUse::KeepAlive,
         _ => SessionUse::Write,
     }
+}
+
+/// For such a time a server would send the present tree, which the client takes for the past.
+fn is_in_future(time_ms: i64, cx: &Context) -> bool {
+    // The clock of the leader may be ahead of this server's.
+    let now_ms = cx.now.wall_ms.max(cx.tree.last_time_ms());
+    time_ms > now_ms.saturating_add(limits::CLIENT_CLOCK_LEAD_MS_MAX)
 }
