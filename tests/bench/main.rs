@@ -15,7 +15,8 @@
 //! | `floor` | a server that gives constant answers |
 //! | `latency` | one client, one operation at a time, compared with the disk |
 //! | `million` | a million znodes: load, memory, snapshot, restart; the snapshot of ten million |
-//! | `undo` | a deleted subtree, put back from a backup of a million znodes |
+//! | `undo` | beside a million znodes: a subtree read as it was, and put back from the history and from a backup |
+//! | `authors` | the CPU time of writes with authors, compared with that without |
 //! | `checks` | what the checks of memory and files cost an idle server, and a reader |
 //! | `watches` | streaming watches: fan-out, resumption from a past zxid, many connections |
 //! | `events` | server-sent events of the gateway |
@@ -104,8 +105,10 @@ enum Group {
     Latency,
     /// A million znodes: load, memory, snapshot, restart.
     Million,
-    /// A deleted subtree, put back from a backup of a million znodes.
+    /// Beside a million znodes: a subtree read as it was, and put back from the history and from a backup.
     Undo,
+    /// The CPU time of writes with authors, compared with that without.
+    Authors,
     /// A snapshot of ten million znodes. Needs 3 GiB of memory and 15 GiB of disk.
     Snapshot,
     /// The checks of memory and files in an idle server.
@@ -294,6 +297,9 @@ fn main() {
         }
         if is_selected(Group::Undo) {
             undo::measure(&plan, &mut table).await;
+        }
+        if is_selected(Group::Authors) {
+            tokens::measure_authors(&plan, &mut table).await;
         }
         if is_selected(Group::Snapshot) {
             million::measure_large_snapshot(&plan, &mut table).await;

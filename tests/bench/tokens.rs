@@ -1,5 +1,5 @@
 //! The cost of tokens: the server's CPU time per operation if clients send tokens, compared with a server without an
-//! auth file.
+//! auth file. Also what it costs to record the holders of the tokens as authors.
 
 use std::fs;
 use std::path::Path;
@@ -67,25 +67,47 @@ pub(crate) async fn measure(plan: &Plan, table: &mut Table) {
     }
     for (api, ratio_max) in [(ApiKind::Unary, 1.3), (ApiKind::Rest, 1.3), (ApiKind::Channel, 1.05)] {
         for is_write in [false, true] {
-            let (mut ratios, mut costs) = (Vec::new(), Vec::new());
-            for round in 0..plan.rounds {
-                // The servers alternate in running first.
-                let has_tokens_first = round % 2 == 0;
-                let order =
-                    if has_tokens_first { [&with_tokens, &without_tokens] } else { [&without_tokens, &with_tokens] };
-                let mut measured = [0.0; 2];
-                for (cost, target) in measured.iter_mut().zip(order) {
-                    *cost = target.run(plan, api, is_write).await.cpu_per_operation();
-                }
-                let [with, without] = if has_tokens_first { measured } else { [measured[1], measured[0]] };
-                ratios.push(with / without);
-                costs.push(without);
-            }
             let name = format!("{api:?} {} with tokens", if is_write { "set" } else { "get" });
-            let note = format!("{:.2} µs CPU/op without", median(costs));
-            table.add_at_most(&name, ratio_max, median(ratios), "x the CPU/op without", &note);
+            let (ratio, note) = compare(plan, [&with_tokens, &without_tokens], api, is_write).await;
+            table.add_at_most(&name, ratio_max, ratio, "x the CPU/op without", &note);
         }
     }
+}
+
+/// Measures two servers with tokens alternately, of which one records authors.
+pub(crate) async fn measure_authors(plan: &Plan, table: &mut Table) {
+    let dir = tempfile::tempdir_in(&plan.dir).unwrap();
+    let (auth_file, token) = create_issuer(dir.path());
+    let with_authors = super::start(plan, "with-authors", &["--auth", &auth_file, "--record-authors"]);
+    let without_authors = super::start(plan, "without-authors", &["--auth", &auth_file]);
+    let targets = [with_authors, without_authors].map(|server| Target { server, token: Some(token.clone()) });
+    for target in &targets {
+        target.client(Access::Unary).create(PATH, payload()).await.unwrap();
+    }
+    for api in [ApiKind::Unary, ApiKind::Rest, ApiKind::Channel] {
+        let is_write = true;
+        let (ratio, note) = compare(plan, targets.each_ref(), api, is_write).await;
+        table.add_at_most(&format!("{api:?} set with authors"), 1.05, ratio, "x the CPU/op without", &note);
+    }
+}
+
+/// Returns the median ratio of the CPU time per operation with a feature to that without it, and a note for the table.
+async fn compare(plan: &Plan, [with, without]: [&Target; 2], api: ApiKind, is_write: bool) -> (f64, String) {
+    let mut ratios = Vec::new();
+    let mut costs = Vec::new();
+    for round in 0..plan.rounds {
+        // The servers alternate in running first.
+        let is_with_first = round % 2 == 0;
+        let order = if is_with_first { [with, without] } else { [without, with] };
+        let mut measured = [0.0; 2];
+        for (cost, target) in measured.iter_mut().zip(order) {
+            *cost = target.run(plan, api, is_write).await.cpu_per_operation();
+        }
+        let [with, without] = if is_with_first { measured } else { [measured[1], measured[0]] };
+        ratios.push(with / without);
+        costs.push(without);
+    }
+    (median(ratios), format!("{:.2} µs CPU/op without", median(costs)))
 }
 
 impl Target {

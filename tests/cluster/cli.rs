@@ -1,6 +1,7 @@
 //! The client commands of `quorate`, run against real servers.
 
 mod apply;
+mod authors;
 mod backups;
 mod bench;
 mod changes;
@@ -18,11 +19,14 @@ mod locks;
 mod logs;
 mod manuals;
 mod multis;
+mod offline_exports;
+mod past;
 mod point_in_time;
 mod restored_acls;
 mod shell;
 mod sidecar;
 mod temporary;
+mod terminal;
 mod text_files;
 mod transcripts;
 mod trouble;
@@ -75,6 +79,7 @@ const COMMANDS: &[&str] = &[
     "export",
     "import",
     "apply",
+    "undo",
     "status",
     "top",
     "du",

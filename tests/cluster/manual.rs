@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
 use quorate_tests::harness::{
-    enter_own_network, is_in_own_network, remove_settings, server_binary, wait, wait_for_exit,
+    Server, ServerOptions, enter_own_network, is_in_own_network, remove_settings, server_binary, wait, wait_for_exit,
 };
 use regex::{Captures, Regex};
 
@@ -141,8 +141,18 @@ fn readme_works_as_printed() {
 
 #[test]
 fn page_on_apply_works_as_printed() {
-    let (server, dir) = (quorate_tests::harness::Server::start(), tempfile::tempdir().unwrap());
+    let (server, dir) = (Server::start(), tempfile::tempdir().unwrap());
     let page = include_str!("../../docs/using/apply.md");
+    Reader::new(dir.path())
+        .follow(&page.replace("$ quorate", &format!("$ quorate --server {}", server.address("grpc"))));
+}
+
+#[test]
+fn page_on_undo_works_as_printed() {
+    let arguments = vec!["--record-authors".to_owned()];
+    let server = Server::start_with(ServerOptions { arguments, ..ServerOptions::default() });
+    let dir = tempfile::tempdir().unwrap();
+    let page = include_str!("../../docs/using/undo.md");
     Reader::new(dir.path())
         .follow(&page.replace("$ quorate", &format!("$ quorate --server {}", server.address("grpc"))));
 }

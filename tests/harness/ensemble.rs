@@ -28,6 +28,8 @@ pub struct EnsembleOptions {
     pub arguments: Vec<String>,
     /// Further arguments of single servers, by their ids.
     pub own_arguments: BTreeMap<u8, Vec<String>>,
+    /// Further environment variables of every server.
+    pub environment: Vec<(String, String)>,
     /// The parent of all data directories. If not set, the data directories are temporary.
     pub dir: Option<PathBuf>,
     /// Whether faults of disks and clocks can be injected.
@@ -60,6 +62,7 @@ impl Default for EnsembleOptions {
             spares: 0,
             arguments: Vec::new(),
             own_arguments: BTreeMap::new(),
+            environment: Vec::new(),
             dir: None,
             allows_faults: false,
             program: None,
@@ -108,15 +111,8 @@ impl Ensemble {
         let EnsembleOptions { allows_faults, is_impatient, .. } = self.options;
         let program = self.options.program.clone();
         let wrapper = self.options.wan.as_ref().map(|wan| wan.wrapper(id)).unwrap_or_default();
-        let options = ServerOptions {
-            program,
-            data_dir,
-            arguments,
-            wrapper,
-            allows_faults,
-            is_impatient,
-            environment: Vec::new(),
-        };
+        let environment = self.options.environment.clone();
+        let options = ServerOptions { program, data_dir, arguments, wrapper, allows_faults, is_impatient, environment };
         self.servers.insert(id, Server::start_with(options));
     }
 

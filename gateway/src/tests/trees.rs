@@ -83,8 +83,17 @@ async fn invalid_tree_request_is_a_problem() {
         ("/v1/tree/a?depth=-1", 400, "BAD_ARGUMENTS"),
         ("/v1/tree/a?with=stat", 400, "BAD_ARGUMENTS"),
         ("/v1/tree/a?recursive=true", 400, "BAD_ARGUMENTS"),
+        ("/v1/tree/a?at=yesterday", 400, "BAD_ARGUMENTS"),
     ] {
         assert_eq!(get(&gateway, uri).await.status_and_code(), (status, code.to_owned()), "{uri}");
+    }
+}
+
+#[tokio::test]
+async fn reply_that_does_not_confirm_the_past_is_refused() {
+    let gateway = gateway(&znode_server());
+    for uri in ["/v1/tree/t?at=0x10000000a", "/v1/tree/t?at=2026-11-21T09:08:35Z", "/v1/tree/none?at=0x10000000a"] {
+        assert_eq!(get(&gateway, uri).await.status_and_code(), (501, "UNIMPLEMENTED".to_owned()), "{uri}");
     }
 }
 

@@ -1,56 +1,18 @@
-//! `quorate export` from a backup or a data directory, and its pipe into `quorate apply`, which undoes a mistake.
+//! `quorate export` from a backup or a data directory, and its pipe into `quorate apply`.
 
 use std::fs;
-use std::os::unix::fs::symlink;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
-use futures_util::TryStreamExt as _;
 use quorate_client::recipes::{CachedTree, Lock};
-use quorate_client::{Acl, Client, TreeNode};
+use quorate_client::{Acl, TreeNode};
 use quorate_tests::harness::{Server, WAIT_MAX};
 use tokio::time::timeout;
 
-use super::{Cli, CommandOutput, run_to_end};
+use super::terminal::{Terminal, check, client_of, read};
+use super::{Cli, run_to_end};
 use crate::cluster::auth_files::AuthFiles;
 
-/// Runs commands in a directory of their own, in which `data` is the server's data directory.
-struct Terminal {
-    cli: Cli,
-    dir: tempfile::TempDir,
-    token: String,
-}
-
 impl Terminal {
-    fn of(server: &Server) -> Terminal {
-        let dir = tempfile::tempdir().unwrap();
-        symlink(server.data_dir(), dir.path().join("data")).unwrap();
-        Terminal { cli: Cli::of(server), dir, token: String::new() }
-    }
-
-    fn command(&self, line: &str) -> Command {
-        let mut command = self.cli.command(&Vec::from_iter(line.split_whitespace()));
-        command.current_dir(&self.dir).env("QUORATE_TOKEN", &self.token);
-        command
-    }
-
-    fn run(&self, line: &str) -> CommandOutput {
-        run_to_end(self.command(line), b"")
-    }
-
-    #[track_caller]
-    fn ok(&self, line: &str) -> String {
-        check(self.run(line), 0, "")
-    }
-
-    fn pipe(&self, from: &str, into: &str) -> [CommandOutput; 2] {
-        let mut writer = self.command(from).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-        let read = self.command(into).stdin(writer.stdout.take().unwrap()).output().unwrap();
-        [writer.wait_with_output().unwrap(), read].map(|output| {
-            let [stdout, stderr] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
-            CommandOutput { code: output.status.code().unwrap(), stdout, stderr }
-        })
-    }
-
     /// Checks that an export fails without any output, and that `apply` refuses the pipe.
     #[track_caller]
     fn check_refused(&self, arguments: &str, code: i32, message: &str) {
@@ -58,20 +20,6 @@ impl Terminal {
         check(export, code, message);
         check(apply, 1, "it is empty");
     }
-}
-
-#[track_caller]
-fn check(output: CommandOutput, code: i32, message: &str) -> String {
-    assert!(output.code == code && output.stderr.contains(message), "{}: {}", output.code, output.stderr);
-    output.stdout
-}
-
-fn client_of(server: &Server) -> Client {
-    Client::builder().addresses([server.address("grpc")]).build()
-}
-
-async fn read(client: &Client, top: &str) -> Vec<TreeNode> {
-    client.stream_tree(top).with_data().with_acl().await.unwrap().try_collect().await.unwrap()
 }
 
 #[tokio::test]
@@ -153,7 +101,7 @@ async fn deleted_subtree_comes_back_in_one_transaction_and_all_else_stays() {
 fn protected_subtree_of_a_tenant_comes_back() {
     let files = AuthFiles::create();
     let server = files.start_server();
-    let terminal = |caller| Terminal { token: files.mint(&format!("--subject {caller}")), ..Terminal::of(&server) };
+    let terminal = |caller| Terminal::with_token(&server, &files, caller);
     let [operator, owner, other] =
         ["olga --scope cluster:admin,cluster:read", "owner --tenant shop", "other --tenant shop"].map(terminal);
     operator.ok("tenant create shop");
@@ -176,7 +124,7 @@ fn protected_subtree_of_a_tenant_comes_back() {
         (&["delete /team/db/key", "set /team/host b", "create /team/new"], "1 created, 1 updated, 1 deleted"),
     ];
     for (lines, summary) in mistakes {
-        lines.iter().for_each(|line| drop(owner.ok(line)));
+        owner.all_ok(lines);
         let [_, applied] = owner.pipe("export /team --backup saved --tenant shop", "apply - --to /team --prune");
         check(applied, 0, summary);
         assert_eq!((owner.ok("get /team/db/key").trim(), &owner.ok("getAcl /team")), ("secret", &acl));
@@ -199,7 +147,6 @@ fn wrong_or_damaged_source_changes_nothing() {
     it.check_refused("/app --log data --before 0x5", 1, "txn 0x5 is not in the log");
     it.check_refused("/app --log data --to-time 2001-01-01T00:00:00Z", 3, "/app does not exist");
     it.check_refused("/app --log data --to-time 2201-01-01T00:00:00Z", 1, "the log ends before that time");
-    it.check_refused("/app --before 0x100000003", 2, "--log");
     it.check_refused("/app --backup saved --before 0x100000003", 2, "--log");
     it.check_refused("/app --backup saved --consistency local", 2, "not for --backup");
 

@@ -85,6 +85,8 @@ struct Storm {
     is_impatient: bool,
     /// The program of the servers at the start; the one under test unless set.
     program: Option<PathBuf>,
+    /// Further environment variables of the servers.
+    environment: Vec<(String, String)>,
 }
 
 /// The recorded history of a run.
@@ -132,6 +134,7 @@ impl Storm {
             request_timeout: REQUEST_TIMEOUT,
             is_impatient: true,
             program: None,
+            environment: Vec::new(),
         }
     }
 
@@ -155,7 +158,7 @@ impl Storm {
     /// Runs `scenario` while clients use the ensemble, and checks their history. All servers must work again at the end
     /// of the scenario.
     async fn run(self, what: &str, scenario: impl AsyncFnOnce(Ensemble, Random) -> (Ensemble, Counts)) -> ClientStats {
-        let Storm { name, voters, observers, spares, request_timeout, is_impatient, program } = self;
+        let Storm { name, voters, observers, spares, request_timeout, is_impatient, program, environment } = self;
         let mut random = Random::new(name);
         let arguments = ARGUMENTS.map(str::to_owned).to_vec();
         let is_released = program.is_some();
@@ -164,6 +167,7 @@ impl Storm {
             observers,
             spares,
             arguments,
+            environment,
             allows_faults: true,
             is_impatient,
             program,

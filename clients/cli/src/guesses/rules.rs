@@ -131,7 +131,7 @@ pub(super) const OPTIONS: &[OptionRule] = &[
     option(&["get"], RECURSIVE, "tree --data", ""),
     option(&["get"], &["--print-value-only", "--raw"], "", "it prints only the data anyway"),
     option(&["get"], &["-detailed"], "get --stat", ""),
-    option(&["get"], &["--rev"], "history --help", "`history` shows the earlier data of a znode"),
+    option(&["get"], &["--rev"], "history --help", "`history` shows earlier data, and `tree --at` an earlier state"),
     option(&["ls"], &["-l", "-la", "-al", "-lh", "-lah"], "tree --depth 1 --data", ""),
     option(&["ls"], &["-r"], "ls -R", ""),
     option(&["ls", "tree", "getAllChildrenNumber"], PREFIX, "", SUBTREES),

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use http::StatusCode;
-use quorate_client::Timeline;
+use quorate_client::{Author, Timeline};
 use quorate_tests::harness::{
     Ensemble, EnsembleOptions, Gateway, Server, ServerOptions, quorate_command, released_binary, remove_settings,
     server_binary, wait,
@@ -97,6 +97,58 @@ async fn strict_all_servers_go_back_to_the_sixth_release_and_are_updated_again()
     let storm = updating_storm("rolling return to eadb1449", SIXTH_RELEASE).await;
     let update = async |ensemble, _| run_blocking(ensemble, update_all_twice).await;
     check(&storm.run("all servers updated twice", update).await);
+}
+
+#[tokio::test]
+#[ignore = "needs the released programs: tests/run --long updates"]
+async fn strict_rolling_update_with_authors_records_them_after_the_last_server() {
+    let storm = updating_storm("rolling update with authors", SIXTH_RELEASE).await;
+    // Released programs ignore a variable that they do not know.
+    let environment = vec![("QUORATE_RECORD_AUTHORS".to_owned(), "true".to_owned())];
+    let update = async |ensemble, _| run_blocking(ensemble, update_all_with_authors).await;
+    check(&Storm { environment, ..storm }.run("all servers updated", update).await);
+}
+
+#[tokio::test]
+#[ignore = "needs the released programs: tests/run --long updates"]
+async fn released_server_does_not_pass_off_the_present_as_the_past() {
+    let program = Some(released_program(SIXTH_RELEASE).await);
+    let server = Server::start_with(ServerOptions { program, ..ServerOptions::default() });
+    let gateway = Gateway::start(&[server.address("grpc")], &[]);
+    put(&server, "/app", "present").await;
+    for path in ["/app", "/missing"] {
+        let refused = gateway.rest().get(&format!("/v1/tree{path}?at=0x100000002")).await.unwrap();
+        assert_eq!(refused.reason(), "UNIMPLEMENTED");
+        for command in ["tree", "export", "undo"] {
+            let arguments = ["--server", server.address("grpc"), command, path, "--at", "0x100000002"];
+            let output = quorate_command().args(arguments).output().unwrap();
+            let is_refused = String::from_utf8_lossy(&output.stderr).contains("update the servers");
+            assert!(is_refused && output.stdout.is_empty(), "{command} {path}: {output:?}");
+        }
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs the released programs: tests/run --long updates"]
+async fn released_programs_import_the_export_of_a_tenant() {
+    let files = AuthFiles::create();
+    let source = files.start_server();
+    assert!(create_tenant(&source, &files.mint("--subject operator --scope cluster:admin")).status.success());
+    let token = files.mint("--subject ann --tenant shop");
+    let export = files.dir().join("export");
+    for arguments in [["create", "/app", "--", "blue"], ["export", "/app", "--file", export.to_str().unwrap()]] {
+        let mut command = quorate_command();
+        command.env("QUORATE_TOKEN", &token).args(["--server", source.address("grpc")]).args(arguments);
+        assert!(command.status().unwrap().success());
+    }
+    for release in RELEASES {
+        let server = Server::start();
+        let mut import = Command::new(released_program(release).await);
+        remove_settings(&mut import);
+        let output = import.args(["--server", server.address("grpc"), "import"]).arg(&export).output().unwrap();
+        assert!(output.status.success(), "{release}: {output:?}");
+        assert_eq!(server.rest().get("/v1/znodes/app").await.unwrap().body, "blue");
+    }
 }
 
 #[tokio::test]
@@ -278,6 +330,14 @@ fn update_all_with_timeline(ensemble: &mut Ensemble, runtime: &Handle) -> Counts
     let timeline = runtime.block_on(common_timeline(ensemble));
     let counts = update_all(ensemble, runtime, Some(timeline));
     assert_eq!(runtime.block_on(common_timeline(ensemble)), timeline);
+    counts
+}
+
+fn update_all_with_authors(ensemble: &mut Ensemble, runtime: &Handle) -> Counts {
+    let counts = update_all_with_timeline(ensemble, runtime);
+    let client = client(ensemble, &[1, 2, 3]);
+    let history = runtime.block_on(async { client.history("/").recursive(true).limit(1).await }).unwrap();
+    assert_eq!(history.authors[0], Some(Author::Anonymous));
     counts
 }
 

@@ -45,6 +45,10 @@ pub(super) async fn last_zxid(client: &Client, top: &str, present: &Present) -> 
     };
     match visit_changes(client, top, present, visit).await? {
         ControlFlow::Break(zxid) => Ok(zxid),
+        ControlFlow::Continue(0) => Err(Failure::Other(format!(
+            "nothing to undo: no persistent znode that you may read has ever changed at or below {}",
+            escape_line(top)
+        ))),
         ControlFlow::Continue(since) => Err(Failure::Other(format!(
             "the server's history begins after zxid {}, and has no change of a persistent znode at or below {} that \
              you may read; for an earlier change, an operator can add --log or --backup",
