@@ -258,7 +258,7 @@ impl Replica {
     fn begin_to_lead(&mut self) {
         self.allow_decreasing_times_if_supported();
         writes::update_limits(&mut self.cx);
-        writes::record_authors_if_supported(&mut self.cx);
+        writes::record_authors_if_supported(&mut self.cx, self.watches.history());
         self.membership.on_leader_found(&mut self.cx);
         self.sessions.begin_to_lead(&mut self.cx);
         self.on_leader_found();

@@ -324,7 +324,7 @@ impl Replica {
     fn run_leader_tasks(&mut self, backlog_ms: u64) {
         self.allow_decreasing_times_if_supported();
         writes::update_limits(&mut self.cx);
-        writes::record_authors_if_supported(&mut self.cx);
+        writes::record_authors_if_supported(&mut self.cx, self.watches.history());
         self.takeover.advance(&mut self.cx);
         if takeover::decides(&self.cx) {
             self.sessions.find_expired(backlog_ms, &self.cx);

@@ -17,6 +17,7 @@ use quorate_types::{
 };
 
 use crate::context::Context;
+use crate::history::ChangeHistory;
 use crate::unanswered::Requester;
 use crate::work_budget::{WorkBudget, updates_of};
 
@@ -180,9 +181,11 @@ pub(crate) fn update_limits(cx: &mut Context) {
 }
 
 /// On a leader: lets txns name their authors, if this server's settings ask for that and all members can read them.
-pub(crate) fn record_authors_if_supported(cx: &mut Context) {
-    let records_authors = cx.config.record_authors && cx.agreement.zab.common_features().contains(Features::AUTHORS);
-    cx.pending.record_authors(records_authors);
+/// Once they are in use, a new member that has not connected yet does not interrupt that.
+pub(crate) fn record_authors_if_supported(cx: &mut Context, history: &ChangeHistory) {
+    let is_in_use = history.txns_through(cx.tree.applied()).next().is_some_and(|last| last.author.is_some());
+    let is_supported = cx.agreement.zab.all_members_support(Features::AUTHORS, is_in_use);
+    cx.pending.record_authors(cx.config.record_authors && is_supported);
 }
 
 /// On a leader: rejects the last step of a restore if a member could not read the backup.

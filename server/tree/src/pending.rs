@@ -205,7 +205,7 @@ impl Pending {
             .unwrap_or_else(|error| Prepared::Answer(Err(error)))
     }
 
-    /// Prepares a write of the server itself. The server closes a session only if the session has expired.
+    /// Prepares a write of the server itself.
     pub fn prepare_internal(
         &mut self,
         tree: &Tree,
@@ -226,6 +226,7 @@ impl Pending {
             wall_ms,
             new_session,
         };
+        // The server closes a session only if the session has expired.
         let author = if *op == Update::CloseSession { Author::Expiry } else { Author::Server };
         self.prepare_as(self.records_authors.then_some(author), tree, &request)
     }

@@ -271,8 +271,8 @@ impl Txn {
         matches!(self.body, TxnBody::Restore(Restore::Finish { .. }))
     }
 
-    /// The changes for watch events, without what they have overwritten. `None` if the txn replaces the whole state, does not
-    /// list all deleted ephemerals (see [`TxnBody::CloseSession`]), or is ZooKeeper's, which lists no stats.
+    /// The changes for watch events, without what they have overwritten. `None` if the txn replaces the whole state,
+    /// does not list all deleted ephemerals (see [`TxnBody::CloseSession`]), or is ZooKeeper's, which lists no stats.
     #[must_use]
     pub fn changes(&self, zxid: Zxid) -> Option<Vec<Change>> {
         let mut changes = Vec::new();

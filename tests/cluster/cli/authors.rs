@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_client::{CallOptions, CreateMode};
+use quorate_client::{CallOptions, CreateMode, Membership};
 use quorate_tests::harness::{Ensemble, EnsembleOptions, Server, ServerOptions, wait};
 use serde_json::json;
 
@@ -50,6 +50,21 @@ async fn all_servers_name_the_same_authors_also_after_a_restart() {
     }
     let history = ensemble.server(1).rest().get("/v1/history/a").await.unwrap().json();
     assert_eq!(history["changes"][0]["author"], json!({ "kind": "unverified", "identity": "digest:ann" }));
+}
+
+#[tokio::test]
+async fn new_member_that_has_not_started_does_not_interrupt_the_authors() {
+    let arguments = vec![SETTING.to_owned()];
+    let ensemble = Ensemble::start_with(EnsembleOptions { arguments, spares: 1, ..EnsembleOptions::default() });
+    ensemble.wait_until_serving(&[1, 2, 3]).await;
+    let it = Terminal::of(ensemble.server(1));
+    it.ok("create /a");
+    let client = client_of(ensemble.server(1));
+    client.reconfigure().add(ensemble.spec(4, Membership::Observer)).await.unwrap();
+    // The leader checks the support among its periodic tasks, which also let this znode expire.
+    it.ok("create -t 1ms /a/lease");
+    wait::until("the lease to expire", async || client.exists("/a/lease").await.unwrap().stat.is_none()).await;
+    assert_eq!(authors(&it), ["anonymous", "anonymous", "expiry"]);
 }
 
 #[test]

@@ -58,6 +58,20 @@ fn error_says_how_far_back_a_restarted_server_can_go() {
     assert!(it.ok(&format!("export /app --at {earliest}")).contains(r#""data":"2""#));
 }
 
+#[test]
+fn protection_hides_the_past_also_behind_a_znode_that_is_open() {
+    let server = Server::start();
+    let it = Terminal::of(&server);
+    std::fs::write(it.dir.path().join("ann"), "ann:sesame").unwrap();
+    it.ok("put /team/db/password secret");
+    let zxid = it.last_zxid();
+    it.all_ok(&["deleteall /team/db --yes", "protect /team --password-file ann"]);
+    it.ok("create /team/db --acl world:anyone:cdrwa --password-file ann");
+    let line = format!("tree /team/db --data --at {zxid}");
+    check(it.run(&line), 5, "protected later");
+    assert!(it.ok(&format!("{line} --password-file ann")).contains("secret"));
+}
+
 #[tokio::test]
 async fn http_api_has_the_past_also_through_a_gateway() {
     let server = Server::start();

@@ -1,8 +1,8 @@
 //! The changes of ACLs within the window of the history, for watches that resume. The segments have each of them,
 //! but are too many to search for each watch.
 //!
-//! Invariant: no change is forgotten. To stay small, the log becomes less exact instead, so that a watch may start again
-//! although its caller was not affected.
+//! Invariant: no change is forgotten. To stay small, the log becomes less exact instead, so that a watch may start
+//! again although its caller was not affected.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;

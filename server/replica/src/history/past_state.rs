@@ -36,7 +36,8 @@ impl ChangeHistory {
         let mut oldest = self.oldest_state;
         let visible_since = tree.visible_since(top, caller);
         if visible_since > oldest.zxid {
-            // That txn has changed the record of a tenant, so the window has it.
+            // Only the time of that txn is missing. The txn has changed the record of a tenant, which is a znode, so
+            // it is among the stored ones.
             let time_ms = self.txns_through(visible_since).next().map_or(oldest.time_ms, |txn| txn.time_ms);
             oldest = PastState { zxid: visible_since, time_ms };
         }

@@ -7,7 +7,7 @@
 use alloc::string::String;
 
 use quorate_tree::{Tree, acl};
-use quorate_types::{Acl, Caller, Perms, Txn, TxnBody, TxnOp, Zxid, path};
+use quorate_types::{Acl, Caller, Perms, PointInTime, Txn, TxnBody, TxnOp, Zxid, path};
 
 use super::ChangeHistory;
 
@@ -20,6 +20,7 @@ const OF_TENANT_MIN: usize = 8;
 #[derive(Debug)]
 pub(super) struct Protection {
     zxid: Zxid,
+    time_ms: i64,
     top: String,
     acl: Acl,
 }
@@ -39,7 +40,8 @@ impl ChangeHistory {
                 if self.protections.len() >= PROTECTIONS_MAX {
                     self.merge_oldest_protections(tenant_of(path));
                 }
-                self.protections.push_back(Protection { zxid, top: path.clone(), acl: acl.clone() });
+                let time_ms = txn.time_ms;
+                self.protections.push_back(Protection { zxid, time_ms, top: path.clone(), acl: acl.clone() });
             }
         }
     }
@@ -54,6 +56,7 @@ impl ChangeHistory {
         let mut ancestors = core::iter::successors(Some(next.top.as_str()), |top| path::parent(top));
         next.top = ancestors.find(|top| path::is_at_or_below(&oldest.top, top)).unwrap_or("/").into();
         next.acl = Acl::new(alloc::vec::Vec::new());
+        next.time_ms = next.time_ms.max(oldest.time_ms);
     }
 
     /// The oldest zxid after which the caller may get the changes at and below `path`.
@@ -65,6 +68,12 @@ impl ChangeHistory {
         };
         let protected = self.protections.iter().rfind(hides).map_or(Zxid::ZERO, |protection| protection.zxid);
         self.start.max(tree.visible_since(path, caller)).max(protected)
+    }
+
+    /// The tops of the subtrees that were protected against the caller after `point`.
+    pub(crate) fn protected_after(&self, point: PointInTime, caller: &Caller) -> impl Iterator<Item = &str> {
+        let later = self.protections.iter().filter(move |it| !point.includes(it.zxid, it.time_ms));
+        later.filter(|it| !acl::permits(&it.acl, caller, Perms::READ)).map(|it| it.top.as_str())
     }
 }
 

@@ -336,7 +336,7 @@ fn acl_bytes(entries: &[AclEntry]) -> usize {
 pub(crate) struct StoredTxn<'a> {
     pub(crate) zxid: Zxid,
     pub(crate) time_ms: i64,
-    pub(super) author: Option<&'a Author>,
+    pub(crate) author: Option<&'a Author>,
     /// Empty if the txn has changed only ACLs.
     pub(super) changes: Packed<'a>,
 }

@@ -1,9 +1,9 @@
 //! `PastZnodes`: the znodes of a subtree that differ between a view and an earlier state.
 //!
-//! They lie over the view: [`PastZnodes::next`] merges them with its traversal, and so visits the earlier state. Without
-//! any such znodes it visits the view itself.
+//! They lie over the view: [`PastZnodes::next`] merges them with its traversal, and so visits the earlier state.
+//! Without any such znodes it visits the view itself.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use core::cmp::Ordering;
 
@@ -21,6 +21,8 @@ const ENTRY_BYTES: usize = 2 * (size_of::<String>() + size_of::<PastZnode>());
 pub(super) struct PastZnodes {
     /// By [`traversal_key`].
     znodes: BTreeMap<String, PastZnode>,
+    /// The tops of the subtrees whose past the caller may not get.
+    hidden: BTreeSet<String>,
     bytes: usize,
     /// The next znode of the view, if the traversal is ahead of the merge.
     next_in_view: Option<TreeNode>,
@@ -33,8 +35,8 @@ pub(super) struct PastZnodes {
 pub(super) struct PastZnode {
     /// `None` if no znode had this path.
     pub(super) node: Option<TreeNode>,
-    /// The ACL with which the znode was deleted later; the open ACL if it was not deleted.
-    pub(super) last_acl: Acl,
+    /// The ACL that the znode had at its deletion, if it was deleted later.
+    pub(super) deleted_with: Option<Acl>,
     is_in_view: bool,
 }
 
@@ -44,13 +46,27 @@ impl PastZnode {
     }
 }
 
+/// The ACLs that have followed the one of a znode of the past. A znode that has not changed has none.
+#[derive(Default)]
+pub(super) struct LaterAcls {
+    /// The ACL that the znode had at its deletion.
+    deleted_with: Option<Acl>,
+    /// The ACL of the znode that has its path in the view.
+    in_view: Option<Acl>,
+}
+
+impl LaterAcls {
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Acl> {
+        self.deleted_with.iter().chain(&self.in_view)
+    }
+}
+
 /// The result of [`PastZnodes::next`].
 pub(super) enum Visit {
-    /// A znode of the earlier state. The later ACLs are the one with which it was deleted, and the one at its path in
-    /// the view. Either is the open ACL if there is none.
+    /// A znode of the earlier state.
     Znode {
         node: TreeNode,
-        later_acls: [Acl; 2],
+        later_acls: LaterAcls,
     },
     /// A path without a znode in the earlier state, or below a skipped one.
     Nothing,
@@ -60,6 +76,16 @@ pub(super) enum Visit {
 impl PastZnodes {
     pub(super) fn bytes(&self) -> usize {
         self.bytes
+    }
+
+    pub(super) fn hide(&mut self, top: &str) {
+        self.bytes += ENTRY_BYTES + top.len();
+        self.hidden.insert(top.into());
+    }
+
+    /// Whether `path` is the top of a hidden subtree.
+    pub(super) fn is_hidden(&self, path: &str) -> bool {
+        self.hidden.contains(path)
     }
 
     /// Changes what is at `path`. At first, that is what the view of `traversal` has there.
@@ -73,7 +99,7 @@ impl PastZnodes {
         let key = traversal_key(path);
         let mut znode = self.remove(&key).unwrap_or_else(|| {
             let node = traversal.find(tree, path).map(to_node);
-            PastZnode { is_in_view: node.is_some(), node, last_acl: Acl::OPEN }
+            PastZnode { is_in_view: node.is_some(), node, deleted_with: None }
         });
         let result = change(&mut znode);
         // A znode that has come and gone in between, like most contenders for a lock, takes no memory.
@@ -93,13 +119,13 @@ impl PastZnodes {
     /// Visits the next path, in the order of the traversal. `slice` must have budget left.
     pub(super) fn next(&mut self, traversal: &mut Traversal, tree: &Tree, slice: &mut Slice) -> Visit {
         let in_view = self.next_in_view.take().or_else(|| traversal.next(tree, slice).map(to_node));
-        let unchanged = |node| Visit::Znode { node, later_acls: [Acl::OPEN; 2] };
+        let unchanged = |node| Visit::Znode { node, later_acls: LaterAcls::default() };
         let Some(first) = self.znodes.first_entry() else { return in_view.map_or(Visit::End, unchanged) };
-        let mut acl_in_view = Acl::OPEN;
+        let mut acl_in_view = None;
         if let Some(in_view) = in_view {
             match first.key().cmp(&traversal_key(&in_view.path)) {
                 Ordering::Greater => return unchanged(in_view),
-                Ordering::Equal => acl_in_view = in_view.acl,
+                Ordering::Equal => acl_in_view = Some(in_view.acl),
                 Ordering::Less => self.next_in_view = Some(in_view),
             }
         }
@@ -108,7 +134,7 @@ impl PastZnodes {
         slice.charge(1, 0);
         match znode.node {
             Some(node) if !self.is_skipped(&node.path) => {
-                Visit::Znode { node, later_acls: [znode.last_acl, acl_in_view] }
+                Visit::Znode { node, later_acls: LaterAcls { deleted_with: znode.deleted_with, in_view: acl_in_view } }
             }
             Some(_) => Visit::Nothing,
             None => {

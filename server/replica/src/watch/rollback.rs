@@ -8,7 +8,8 @@
 //!
 //! A caller gets a znode of the past only if it could read the znode then, and may read it now. For a znode that was
 //! deleted since, "now" means the ACL with which it was deleted. Removing a reader from a subtree cannot reach its
-//! deleted znodes, so a deleted top also needs READ on its deleted ancestors, and on the nearest one that exists.
+//! deleted znodes, so a deleted top also needs READ on its deleted ancestors, and on the nearest one that exists. And
+//! as in the list of changes, a subtree that was protected against the caller hides all that it contained before.
 
 use alloc::format;
 
@@ -21,14 +22,14 @@ use super::traversal::Traversal;
 use super::visibility::Visibility;
 use crate::history::{ChangeHistory, PackedChange, PastState, Step, StoredAclChange};
 
-/// Passing this many changes of other subtrees takes about as long as reading one znode, the unit of a slice.
-const PASSED_PER_ITEM: usize = 8;
+/// Looking at the paths of this many changes takes about as long as reading one znode, the unit of a slice.
+const STEPS_PER_ITEM: usize = 8;
 
 /// How far a rollback has come.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Rollback {
     point: PointInTime,
-    /// The txns after this zxid are undone.
+    /// The last txn that is not completely undone yet.
     remaining_through: Zxid,
     /// Number of the steps of the txn at `remaining_through` that are undone, too.
     undone_steps: usize,
@@ -49,10 +50,36 @@ impl Rollback {
     ///
     /// # Errors
     /// [`Code::NoAuth`] if the caller may not read the top or, if that does not exist, its nearest ancestor.
-    pub(super) fn begin(point: PointInTime, subtree: &Subtree<'_>) -> Result<Rollback, Error> {
+    /// Also if the top is in a subtree that was protected against the caller since.
+    /// [`Code::Compacted`] if the history does not reach back that far.
+    pub(super) fn begin(
+        point: PointInTime,
+        subtree: &mut Subtree<'_>,
+        history: &ChangeHistory,
+    ) -> Result<Rollback, Error> {
         let nearest = subtree.tree.acls_along(subtree.top()).last().expect("the root exists");
         subtree.check_readable(nearest)?;
-        Ok(Rollback { point, remaining_through: subtree.traversal.zxid(), undone_steps: 0 })
+        let rollback = Rollback { point, remaining_through: subtree.traversal.zxid(), undone_steps: 0 };
+        rollback.oldest_state(subtree, history)?;
+        for protected in history.protected_after(point, subtree.caller) {
+            if path::is_at_or_below(subtree.top(), protected) {
+                let detail = "this znode is in a subtree that was protected later, which hides its past from you";
+                return Err(Error::at(Code::NoAuth, subtree.top(), detail));
+            }
+            if subtree.contains(protected) {
+                subtree.znodes.hide(protected);
+            }
+        }
+        Ok(rollback)
+    }
+
+    /// The oldest state that the history has for the subtree. Fails if that is after the requested one.
+    fn oldest_state(&self, subtree: &Subtree<'_>, history: &ChangeHistory) -> Result<PastState, Error> {
+        let oldest = history.oldest_state_for(subtree.top(), subtree.caller, subtree.tree);
+        if !self.point.includes(oldest.zxid, oldest.time_ms) || self.remaining_through < oldest.zxid {
+            return Err(too_old(subtree.top(), oldest));
+        }
+        Ok(oldest)
     }
 
     /// Undoes changes until the slice is spent. Returns the zxid of the requested state once it is reached.
@@ -66,11 +93,8 @@ impl Rollback {
         history: &ChangeHistory,
         slice: &mut Slice,
     ) -> Result<Option<Zxid>, Error> {
-        let oldest = history.oldest_state_for(subtree.top(), subtree.caller, subtree.tree);
-        if !self.point.includes(oldest.zxid, oldest.time_ms) || self.remaining_through < oldest.zxid {
-            return Err(too_old(subtree.top(), oldest));
-        }
-        let mut passed = 0;
+        let oldest = self.oldest_state(subtree, history)?;
+        let mut steps = 0;
         for txn in history.txns_through(self.remaining_through).take_while(|txn| txn.zxid > oldest.zxid) {
             if self.point.includes(txn.zxid, txn.time_ms) {
                 return Ok(Some(self.reached_zxid(txn.zxid)));
@@ -85,8 +109,8 @@ impl Rollback {
                     Step::Acl(change) => subtree.undo_acl_change(change, slice)?,
                 }
                 self.undone_steps += 1;
-                passed += 1;
-                slice.charge(usize::from(passed % PASSED_PER_ITEM == 0), 0);
+                steps += 1;
+                slice.charge(usize::from(steps % STEPS_PER_ITEM == 0), 0);
             }
             self.remaining_through = Zxid(txn.zxid.0 - 1);
             self.undone_steps = 0;
@@ -138,7 +162,7 @@ impl Subtree<'_> {
                 let acl = change.acl();
                 znode.node =
                     Some(TreeNode { path: event.path, stat: event.stat, data, acl: acl.clone(), kind: before.kind });
-                znode.last_acl = acl.clone();
+                znode.deleted_with = Some(acl.clone());
             }),
             ChangeKind::DataChanged => self.update_existing(change.path, slice, |node| {
                 node.stat = Stat { data_length, ..before.overwritten.restore(node.stat) };
@@ -192,8 +216,8 @@ impl Subtree<'_> {
 fn too_old(top: &str, PastState { zxid, time_ms }: PastState) -> Error {
     let time = jiff::Timestamp::from_millisecond(time_ms).unwrap_or_default();
     let detail = format!(
-        "this server's history reaches back to zxid {zxid} ({time:.3}) only: ask for a later state, or another server; \
-         for earlier ones, an operator can run `quorate export` or `quorate undo` with --log or --backup"
+        "at this server, the history of this subtree reaches back to zxid {zxid} ({time:.3}) only: ask for a later \
+         state; for earlier ones, an operator can run `quorate export` or `quorate undo` with --log or --backup"
     );
     Error::at(Code::Compacted, top, detail)
 }

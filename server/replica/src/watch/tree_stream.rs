@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 use quorate_tree::{Tree, acl};
 use quorate_types::{Acl, Caller, Code, Error, Perms, Reply, Response, StreamTree, Tag, TreeNode, Zxid};
 
-use super::past_znodes::{PastZnodes, Visit};
+use super::past_znodes::{LaterAcls, PastZnodes, Visit};
 use super::rollback::{Rollback, Subtree};
 use super::slice::Slice;
 use super::traversal::Traversal;
@@ -77,11 +77,12 @@ impl TreeStream {
         let mut nodes = Vec::new();
         let is_complete = self.read(traversal, tree, slice, &mut nodes);
         // A search shows at once that it has begun, and at which zxid, even if it has found nothing yet.
-        let has_begun = self.progress.has_top && !had_top;
-        // Only a delivery tells the client that its tree was missing in the past. An older server looks at the present.
+        let has_found_top = self.progress.has_top && !had_top;
+        // Each delivery confirms the point in the past. Without one, the client would take `NoNode` for the answer of
+        // an older server, which looks at the present.
         let was_missing =
             self.request.at.is_some() && matches!(&is_complete, Err(error) if error.code() == Code::NoNode);
-        if !nodes.is_empty() || has_begun || was_missing {
+        if !nodes.is_empty() || has_found_top || was_missing {
             emit(Delivery::Tree { tag: self.tag, zxid, nodes });
         }
         match is_complete {
@@ -103,7 +104,7 @@ impl TreeStream {
         let mut subtree = Subtree { request: &self.request, caller: &self.caller, tree, traversal, znodes: past };
         let mut rollback = match (*phase, self.request.at) {
             (Phase::New, None) => return Ok(Some(traversal.zxid())),
-            (Phase::New, Some(point)) => Rollback::begin(point, &subtree)?,
+            (Phase::New, Some(point)) => Rollback::begin(point, &mut subtree, history)?,
             (Phase::RollingBack(rollback), _) => rollback,
             (Phase::Reading(zxid), _) => return Ok(Some(zxid)),
         };
@@ -132,7 +133,8 @@ impl TreeStream {
                 Visit::End => return Err(self.missing_top()),
             };
             let is_visible = Visibility::new(tree.tenants(), &node.path).includes(&self.caller);
-            if is_visible && self.is_permitted(&node, &later_acls, Perms::READ) {
+            let is_hidden = self.progress.past.is_hidden(&node.path);
+            if is_visible && !is_hidden && self.is_permitted(&node, &later_acls, Perms::READ) {
                 if self.request.levels_left(&node.path) == Some(0) {
                     self.progress.past.skip_below(&node.path, traversal);
                 }
@@ -154,7 +156,7 @@ impl TreeStream {
     }
 
     /// Whether the caller has the permission by the znode's own ACL, and by all that have followed it.
-    fn is_permitted(&self, node: &TreeNode, later_acls: &[Acl], wanted: Perms) -> bool {
+    fn is_permitted(&self, node: &TreeNode, later_acls: &LaterAcls, wanted: Perms) -> bool {
         later_acls.iter().chain([&node.acl]).all(|acl| acl::permits(acl, &self.caller, wanted))
     }
 
@@ -170,7 +172,7 @@ impl TreeStream {
     }
 
     /// Removes the data unless it is requested, and the secrets in the ACL unless the caller may change the ACL.
-    fn shown(&self, mut node: TreeNode, later_acls: &[Acl]) -> TreeNode {
+    fn shown(&self, mut node: TreeNode, later_acls: &LaterAcls) -> TreeNode {
         if !self.request.with_data {
             node.data = None;
         }

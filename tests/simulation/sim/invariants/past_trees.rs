@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_replica::{ClientInput, Delivery, Input, Order, Replica};
+use quorate_replica::{ClientInput, Control, Delivery, Input, Order, Replica};
 use quorate_tree::{Tree, WalkItem};
 use quorate_types::{
     Caller, Code, Consistency, LocalOp, Now, OutboxId, Path, PointInTime, Request, StreamTree, Tag, TreeNode, Zxid,
@@ -62,6 +62,11 @@ fn read(replica: &mut Replica, zxid: Zxid, now: Now) -> Result<Vec<TreeNode>, Co
                 Delivery::Reply { response, .. } => return response.map(|_| znodes).map_err(|error| error.code()),
                 other => panic!("PastTree: {other:?}"),
             }
+        }
+        // A server without spare memory waits for room.
+        let claims = Vec::from_iter(replica.effects_mut().claims.extract_if(.., |claim| claim.outbox == OUTBOX));
+        for claim in claims {
+            replica.step(Input::Control(Control::Grant(claim)), now);
         }
         replica.step(Input::Client(ClientInput::Ready { outbox: OUTBOX }), now);
     }

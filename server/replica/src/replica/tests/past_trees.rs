@@ -236,6 +236,23 @@ impl Run {
         deletions
     }
 
+    /// The tops of the subtrees whose last protection came after `zxid`, and does not let the caller read.
+    fn protected_after(&self, zxid: Zxid, caller: &Caller) -> Vec<String> {
+        let mut protections = BTreeMap::new();
+        for frame in self.server.log.iter().filter(|frame| frame.zxid() > zxid && frame.kind() == FrameKind::Txn) {
+            let TxnBody::Ops { ops, .. } = Txn::decode(frame.payload()).unwrap().body else { continue };
+            for op in ops {
+                if let TxnOp::SetAcl { path, acl, .. } = op
+                    && acl.protects_subtree()
+                {
+                    protections.insert(path, acl);
+                }
+            }
+        }
+        protections.retain(|_, acl| !acl::permits(acl, caller, Perms::READ));
+        protections.into_keys().collect()
+    }
+
     /// The first state that the server has to have for this request.
     fn oldest(&self, request: &StreamTree, caller: &Caller) -> Zxid {
         let tenant_created = self.server.replica.tree().visible_since(request.path.as_str(), caller);
@@ -255,8 +272,13 @@ impl Run {
         if !is_in_own_tenant(top) || !may(&nearest.acl, Perms::READ) {
             return Err(Code::NoAuth);
         }
+        let protected = self.protected_after(then.zxid, caller);
+        let is_protected = |path: &str| protected.iter().any(|top| is_at_or_below(path, top));
         if then.zxid < self.oldest(request, caller) {
             return Err(Code::Compacted);
+        }
+        if is_protected(top) {
+            return Err(Code::NoAuth);
         }
         if deletions.iter().any(|(path, acl)| path != top && is_at_or_below(top, path) && !may(acl, Perms::READ)) {
             return Err(Code::NoAuth);
@@ -266,7 +288,9 @@ impl Run {
             let present = now.get(&znode.path).map(|znode| &znode.acl);
             [Some(&znode.acl), last, present].into_iter().flatten().all(|acl| may(acl, perms))
         };
-        let is_readable = |path: &str| is_in_own_tenant(path) && may_always(then.get(path).unwrap(), Perms::READ);
+        let is_readable = |path: &str| {
+            is_in_own_tenant(path) && !is_protected(path) && may_always(then.get(path).unwrap(), Perms::READ)
+        };
         then.get(top).ok_or(Code::NoNode)?;
         if !is_readable(top) {
             return Err(Code::NoAuth);
