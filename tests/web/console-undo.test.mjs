@@ -130,6 +130,19 @@ test("an opened part of a protected subtree comes back open, and ten digits chan
   assert.equal(parent.stat.cversion, 3);
 });
 
+test("a private value does not go back into a znode that was created again as an open one", async (t) => {
+  const { server, ann } = await startShop(t);
+  const client = new Client(server.http, ann);
+  await client.multi([{ op: "create", path: "/key", data: "secret", acl: [{ scheme: "auth", perms: "cdrwa" }] }]);
+  await client.delete("/key");
+  await client.put({ "/key": "default" });
+  const page = await openConsole(t, server.http, "#/tree/key?tab=history");
+  await signIn(page, ann);
+  await goBackButtons(page.locator(".transaction", { hasText: "1 deleted" })).click();
+  await shows(page, "/key was private then, and others could read it now");
+  assert.equal(await client.get("/key"), "default");
+});
+
 test("the import of a tenant's export warns outside of that tenant", async (t) => {
   const { server, operator, ann } = await startShop(t);
   await new Client(server.http, ann).put({ "/app/key": "secret" });

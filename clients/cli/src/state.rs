@@ -57,22 +57,23 @@ impl<'a> State<'a> {
         }
     }
 
-    /// Whether the caller can see that an ancestor of `path` is the top of a protected subtree, even above its chroot.
-    pub(crate) async fn is_in_protected_subtree(self, client: &Client, path: &str) -> Result<bool, Error> {
+    /// The ACLs of the ancestors of `path`, even above the chroot; `None` for those that the caller may not see.
+    pub(crate) async fn acls_above(self, client: &Client, path: &str) -> Result<Vec<Option<Acl>>, Error> {
         let (client, path) = client.outside_chroot(path);
         let ancestors = lineage_of(&path).skip(1);
-        if let State::Present = self {
+        if matches!(self, State::Present) && path != "/" {
             let reads = ancestors.fold(client.multi_read(), |reads, path| reads.add(client.acl(path)));
-            let is_top = |read: &Result<_, _>| matches!(read, Ok(ReadResult::Acl(found)) if found.acl.is_for_subtree());
-            return Ok(path != "/" && reads.await?.results.iter().any(is_top));
+            let acl_of = |read| match read {
+                Ok(ReadResult::Acl(found)) => Some(found.acl),
+                _ => None,
+            };
+            return Ok(reads.await?.results.into_iter().map(acl_of).collect());
         }
+        let mut acls = Vec::new();
         for ancestor in ancestors {
-            let acl = self.znode(&client, ancestor).await?.and_then(|znode| znode.acl);
-            if acl.as_ref().is_some_and(Acl::is_for_subtree) {
-                return Ok(true);
-            }
+            acls.push(self.znode(&client, ancestor).await?.and_then(|znode| znode.acl));
         }
-        Ok(false)
+        Ok(acls)
     }
 
     /// The tenant whose znodes the state shows.

@@ -44,12 +44,14 @@ export async function placesAbove(znodes, signal) {
  * Prepares znodes for another place. Those that are merely open lose their ACL, so that they inherit one in a protected
  * subtree. Those that were opened inside of one keep it.
  * @param {Api.TreeNode[]} znodes Parents first.
+ * @param {{ keepsInDoubt?: boolean }} [options] Whether they also keep it if a hidden ACL could protect them.
  */
-export async function portable(znodes) {
+export async function portable(znodes, { keepsInDoubt = false } = {}) {
   const { places } = await placesAbove(znodes);
   return znodes.map((znode) => {
     const place = placeOf(znode.path, znode.acl, places.get(parentOf(znode.path)));
     places.set(znode.path, place);
-    return { ...znode, acl: isOpen(znode.acl) && !place.top ? undefined : znode.acl, protectedBy: place.top };
+    const isMerelyOpen = isOpen(znode.acl) && !place.top && !(keepsInDoubt && place.isUnsure);
+    return { ...znode, acl: isMerelyOpen ? undefined : znode.acl, protectedBy: place.top };
   });
 }

@@ -56,7 +56,8 @@ impl Security {
             ("--peer-tls-ca", self.host.ca_certificate()),
             ("--auth", self.host.auth_file()),
         ];
-        files.into_iter().flat_map(|(option, file)| [option.into(), file.into()]).collect()
+        let options = files.into_iter().flat_map(|(option, file)| [option.into(), file.into()]);
+        options.chain(["--record-authors".into()]).collect()
     }
 
     /// Makes a client the operator, with a new token.

@@ -6,8 +6,8 @@ use quorate_tests::harness::{Server, ServerOptions, WAIT_MAX};
 use serde_json::json;
 use tokio::time::timeout;
 
-use super::Cli;
 use super::terminal::{Terminal, check, client_of, read};
+use super::{Cli, parse_zxid};
 use crate::cluster::auth_files::AuthFiles;
 
 /// A server with authors and the tenant `shop`, and the terminals of an operator and of two members.
@@ -78,10 +78,10 @@ fn last_change_is_undone_or_all_since_a_zxid_or_a_time() {
     check(it.run("undo /app"), 1, "nothing to undo");
     it.all_ok(&["create -p /app/a 1", "create /app/b 1", "create /apple 1"]);
     let first = &it.json("create /app/c 1")["stat"];
-    it.all_ok(&["set /app/a 2", "delete /app/b", "set /apple 2", "setAcl /app/c world:anyone:rwd"]);
+    it.all_ok(&["set /app/a 2", "setAcl /app/c world:anyone:rwd", "delete /app/b", "set /apple 2"]);
     it.ok("create -t 1h /app/lease");
 
-    // Neither the ACL nor the lease counts as the last change.
+    // The lease does not count as the last change.
     assert_eq!(check(it.run("undo /app"), 2, "needs --yes"), "create /app/b\n");
     check(it.ask("undo /app", || "n"), 1, "nothing was changed");
     let plan = "update /app/a\n  -\"2\"\n  +\"1\"\ncreate /app/b\n  +\"1\"\ndelete /app/c\n  -\"1\"\n";
@@ -92,6 +92,7 @@ fn last_change_is_undone_or_all_since_a_zxid_or_a_time() {
     check(it.run("undo /app --before 0x10000003"), 2, "before the first transaction");
     check(it.run("undo /app --before 0x100000099"), 1, "there is no zxid 0x100000098 yet");
     check(it.run("undo /app --at 1ms"), 0, "nothing to undo");
+    check(it.run("undo /ap --at 1ms"), 3, "there was no such znode");
 
     assert_eq!(it.ok("undo /app --yes"), "create /app/b\n");
     assert_eq!(it.ok("undo /app --yes"), "delete /app/b\n", "an undo is a change like any other");
@@ -196,10 +197,61 @@ fn what_the_caller_cannot_read_is_left_alone() {
     let output = ann.run(&format!("undo /app --at {zxid} --yes --show-values"));
     assert!(!format!("{output:?}").contains("secret"), "{output:?}");
     let plan = check(output, 0, "0 created, 1 updated, 0 deleted");
-    assert!(plan.contains("keep   /app/opened: you could not read it then"), "{plan}");
+    assert!(plan.contains("keep   /app/opened: its earlier state is unknown"), "{plan}");
     assert_eq!(others(bob), before);
     check(bob.run("stat /app/deleted"), 3, "");
+    bob.ok(&format!("setAcl /app/opened {private}"));
     check(bob.run(&format!("undo /app --at {zxid} --yes")), 0, "1 created, 3 updated, 2 deleted");
+}
+
+#[test]
+fn private_value_does_not_go_back_into_a_znode_that_others_can_read() {
+    let Shop { ann, bob, .. } = &Shop::start();
+    ann.all_ok(&["protect /team", "create /team/key secret"]);
+    ann.all_ok(&["create /taken secret auth::cdrwa", "create /opened secret auth::cdrwa"]);
+    ann.ok("create /shared secret auth::cdrwa");
+    let zxid = ann.last_zxid();
+    let undo = |path: &str| ann.run(&format!("undo {path} --at {zxid} --yes"));
+    let both = "jwt:local/ann:cdrwa,jwt:local/bob:cdrwa";
+    ann.all_ok(&["deleteall /team --yes", "delete /taken", "set /opened public", "setAcl /opened world:anyone:cdrwa"]);
+    bob.all_ok(&["create /team", &format!("create /taken default {both}")]);
+    check(undo("/team"), 1, "/team was protected at that point");
+    check(undo("/taken"), 1, "/taken was private at that point");
+    check(undo("/opened"), 1, "/opened was private at that point");
+    assert!(!bob.ok("tree --data /").contains("secret"));
+
+    ann.all_ok(&["protect /team", "setAcl /taken auth::cdrwa", "setAcl /opened auth::cdrwa"]);
+    ann.all_ok(&["set /shared wrong", &format!("setAcl /shared {both}")]);
+    check(undo("/"), 0, "1 created, 3 updated");
+}
+
+#[test]
+fn user_learns_what_an_undo_leaves_out() {
+    let server = Server::start();
+    let it = Terminal::of(&server);
+    it.all_ok(&["create /acl value", "setAcl /acl world:anyone:ra"]);
+    check(it.run("undo /acl --yes"), 1, "the last change is that of the ACL of /acl");
+
+    it.ok("put /kind/key value");
+    let zxid = it.last_zxid();
+    it.all_ok(&["delete /kind/key", "create -t 1h /kind/key value"]);
+    let plan = check(it.run(&format!("undo /kind --at {zxid}")), 0, "apart from the kept znodes");
+    assert_eq!(plan, "keep   /kind/key: it has a time to live\n");
+
+    it.all_ok(&["put /batches/a", "put /batches/b"]);
+    let first = format!("{:#x}", parse_zxid(&it.json("sync")["zxid"]) + 1);
+    check(it.ask("deleteall /batches --batch 2", || "y"), 0, &format!("`quorate undo` with --before {first}"));
+    check(it.run("undo /batches --dry-run"), 0, "an earlier transaction has deleted znodes here, too");
+    check(it.run(&format!("undo /batches --before {first} --yes")), 0, "3 created");
+}
+
+#[test]
+fn opened_znode_comes_back_open_for_a_caller_who_cannot_see_the_protection() {
+    let Shop { ann, bob, .. } = &Shop::start();
+    ann.all_ok(&["protect /team", "create /team/part x jwt:local/ann:cdrwa,jwt:local/bob:cdrwa"]);
+    ann.ok("create /team/part/motd hello world:anyone:cdrwa");
+    bob.all_ok(&["delete /team/part/motd", "undo /team/part --yes"]);
+    assert_eq!(bob.ok("getAcl /team/part/motd"), "world:anyone:cdrwa\n");
 }
 
 #[test]
@@ -272,16 +324,20 @@ async fn change_that_is_too_large_for_one_transaction_needs_steps() {
     let server = Server::start();
     let it = Terminal::of(&server);
     let client = client_of(&server);
-    it.ok("create /app");
+    it.ok("create -p /team/app");
     for number in 0..20 {
-        client.create(format!("/app/{number}"), vec![number; 500_000]).await.unwrap();
+        client.create(format!("/team/app/{number}"), vec![number; 500_000]).await.unwrap();
     }
-    let before = read(&client, "/app").await;
-    it.ok("deleteall /app --yes");
-    check(it.run("undo /app --yes"), 1, "--allow-steps");
-    check(it.run("stat /app"), 3, "");
-    check(it.run("undo /app --yes --allow-steps"), 0, "21 created");
-    assert!(content(read(&client, "/app").await) == content(before));
+    let before = read(&client, "/team/app").await;
+    it.ok("deleteall /team/app --yes");
+    let zxid = format!("{:#x}", client.sync().await.unwrap().zxid - 1);
+    check(it.run("undo /team/app --yes"), 1, "--allow-steps");
+    check(it.run("stat /team/app"), 3, "");
+    it.ok("setquota -N 10 /team");
+    check(it.run("undo /team/app --yes --allow-steps"), 1, &format!("to continue, name the same state: --at {zxid}"));
+    it.ok("delquota /team");
+    it.ok(&format!("undo /team/app --yes --allow-steps --at {zxid}"));
+    assert!(content(read(&client, "/team/app").await) == content(before));
 }
 
 #[test]
@@ -308,7 +364,7 @@ fn operator_goes_back_further_with_a_log_or_a_backup_and_stays_in_the_tenant() {
     for source in ["--backup old".to_owned(), format!("--backup old --log data --at {zxid}")] {
         assert_eq!(operator.ok(&format!("undo /app {source} --tenant shop --yes")), plan);
         assert_eq!(ann.ok("get /app/host").trim(), "a");
-        check(operator.run(&format!("undo /app {source} --yes")), 0, "nothing to undo");
+        check(operator.run(&format!("undo /app {source} --yes")), 3, "/app does not exist");
         check(operator.run("stat /app"), 3, "");
         ann.ok("undo /app --yes");
     }

@@ -4,7 +4,7 @@ use clap::Args;
 use futures_util::StreamExt as _;
 use quorate_client::{Call, Client, Reason, ops};
 
-use crate::document::DeletedDocument;
+use crate::document::{DeletedDocument, hex};
 use crate::exit::Failure;
 use crate::hidden_znodes::HiddenZnodes;
 use crate::precondition::Precondition;
@@ -96,12 +96,20 @@ impl DeleteAll {
         if !self.yes {
             confirm(&format!("{what}{how}")).await?;
         }
-        let mut deleted = 0;
-        match batch {
+        let deleted = match batch {
             // The argument 0 stands for the upper limit of the servers.
-            None => deleted = client.delete(&self.path).recursive(0).await?.count.into(),
+            None => client.delete(&self.path).recursive(0).await?.count.into(),
             Some(batch) => {
-                let outcome = delete_in_batches(client, &self.path, batch.into(), &mut deleted).await;
+                let mut progress = Progress::default();
+                let outcome = delete_in_batches(client, &self.path, batch.into(), &mut progress).await;
+                let Progress { deleted, first_zxid } = progress;
+                // By itself, `undo` would take back only the last batch.
+                if let Some(first) = first_zxid
+                    && deleted > batch.into()
+                    && printer.is_terminal()
+                {
+                    print_message(format_args!("to undo all batches, run `quorate undo` with --before {}", hex(first)));
+                }
                 if let Err(failure) = outcome {
                     if printer.is_json() {
                         // A closed standard output must not hide the failure of the deletion.
@@ -111,8 +119,9 @@ impl DeleteAll {
                     }
                     return Err(failure);
                 }
+                deleted
             }
-        }
+        };
         if printer.is_json() {
             return printer.json(&DeletedDocument { path: &self.path, deleted });
         }
@@ -135,13 +144,20 @@ fn describe_stop(deleted: u64, failure: &Failure) -> String {
     format!("stopped: {} deleted{unknown}; {advice}", count_of(deleted, "znode"))
 }
 
-/// Deletes from the leaves up, and adds the number of deleted znodes to `deleted`, which is valid after a failure, too.
-/// Znodes that other clients create meanwhile are deleted in another pass.
-async fn delete_in_batches(client: &Client, path: &str, batch: usize, deleted: &mut u64) -> Result<(), Failure> {
+/// What the batches have done so far.
+#[derive(Default)]
+struct Progress {
+    deleted: u64,
+    first_zxid: Option<u64>,
+}
+
+/// Deletes from the leaves up. `progress` is valid after a failure, too. Znodes that other clients create meanwhile are
+/// deleted in another pass.
+async fn delete_in_batches(client: &Client, path: &str, batch: usize, progress: &mut Progress) -> Result<(), Failure> {
     for _ in 0..PASSES_MAX {
         let mut paths = Vec::new();
         let mut tree = match client.stream_tree(path).await {
-            Err(error) if error.reason() == Reason::NoNode && *deleted > 0 => return Ok(()),
+            Err(error) if error.reason() == Reason::NoNode && progress.deleted > 0 => return Ok(()),
             tree => tree?,
         };
         let mut hidden = HiddenZnodes::new();
@@ -158,8 +174,13 @@ async fn delete_in_batches(client: &Client, path: &str, batch: usize, deleted: &
         let mut is_incomplete = false;
         for paths in paths.rchunks(batch) {
             let multi = paths.iter().rev().fold(client.multi(), |multi, path| multi.add(client.delete(path)));
-            match multi.await?.into_result() {
-                Ok(results) => *deleted += results.len() as u64,
+            let reply = multi.await?;
+            let zxid = reply.zxid;
+            match reply.into_result() {
+                Ok(results) => {
+                    progress.deleted += results.len() as u64;
+                    progress.first_zxid.get_or_insert(zxid);
+                }
                 // A delayed copy of this batch could delete znodes that are created later.
                 Err(error) if error.maybe_applied() => return Err(error.into()),
                 Err(error) if matches!(error.reason(), Reason::NotEmpty | Reason::NoNode) => is_incomplete = true,

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 use futures_util::StreamExt as _;
-use quorate_client::{Client, TreeNode};
+use quorate_client::{Acl, Client, TreeNode};
 
 use crate::acl_entries::has_masked_digest;
 use crate::commands::export_acls::OpenAcls;
@@ -244,7 +244,8 @@ impl Export {
 
     async fn begin_reading<'a>(&self, state: State<'a>, client: &Client) -> Result<Reading<'a>, Failure> {
         // The replies to these calls could wait behind a large subtree, so they come first.
-        let is_in_protected_subtree = state.is_in_protected_subtree(client, &self.path).await?;
+        let acls_above = state.acls_above(client, &self.path).await?;
+        let is_in_protected_subtree = acls_above.iter().flatten().any(Acl::is_for_subtree);
         let tenant = state.tenant(client).await?;
         let subtree = state.subtree(client, &self.path).await?;
         let head = Head::new(&self.path, subtree.zxid, state.cluster_id(client));

@@ -181,8 +181,9 @@ impl ImportedZnode {
     fn with_children(self, cversion: i32, num_children: u32) -> ImportedZnode {
         // `cversion` counts creations and deletions, and wraps. Only the root has a child that was never created.
         let creations = num_children.wrapping_add_signed(cversion) / 2;
-        let creations = (creations >= num_children || self.path == "/").then_some(creations);
-        let counters = Counters::of_exported(&self.path, self.mode, creations);
+        let has_wrapped = creations < num_children && self.path != "/";
+        let creations = if has_wrapped { 1 << 31 } else { creations };
+        let counters = Counters::of_exported(&self.path, self.mode, Some(creations));
         ImportedZnode { counters, num_children: Some(num_children), ..self }
     }
 

@@ -3,6 +3,7 @@
 //! It reads the subtree as `export` does, and compares and writes as `apply` does. Unlike `apply`, it writes the plan
 //! that the user has seen, or nothing: it makes no new plan after a conflict.
 
+mod acls;
 mod earlier;
 mod plan;
 mod transactions;
@@ -21,6 +22,7 @@ use crate::acl_rewrite::print_list;
 use crate::confirm::ask_to_confirm;
 use crate::document::hex;
 use crate::exit::Failure;
+use crate::exposure::parent_of;
 use crate::past::Past;
 use crate::printer::Printer;
 use crate::report::print_message;
@@ -85,7 +87,11 @@ impl Undo {
         let present = Present::read(client, &self.path).await?;
         let point = match self.past.point() {
             Some(point) => point,
-            None => PointInTime::Zxid(transactions::last_zxid(client, &self.path, &present).await? - 1),
+            None => {
+                let last = transactions::last_zxid(client, &self.path, &present).await?;
+                acls::check_none_changed_after(last, client, &self.path, &present).await?;
+                PointInTime::Zxid(last - 1)
+            }
         };
         self.go_back_to(State::Past(point), &present, client, printer, confirm).await
     }
@@ -132,7 +138,8 @@ impl Undo {
         let plan = plan::back_to(&earlier, present);
         let transactions = Transactions::after(earlier.zxid, client, &self.path, present).await?;
         let created = Vec::from_iter(plan.changes.iter().filter_map(Change::created).cloned());
-        earlier::check_digests(&created)?;
+        acls::check_digests(&created)?;
+        acls::check_privacy(&plan, &earlier, present)?;
         let are_new = true;
         let destination = Destination::read(client, &created, are_new).await?;
         let writer = Writer { client, is_rehearsal: true, inherited_bytes: plan.inherited_bytes(present), guard: None };
@@ -147,15 +154,22 @@ impl Undo {
         rehearsed?;
         let target = format!("{} as it was at zxid {}", escape_line(&self.path), hex(earlier.zxid));
         if plan.changes.is_empty() {
-            print_message(format_args!("nothing to undo: no persistent znode differs from {target}"));
+            let apart = if plan.kept.is_empty() { "" } else { "apart from the kept znodes, " };
+            print_message(format_args!("nothing to undo: {apart}no persistent znode differs from {target}"));
             return printed;
         }
         if !self.dry_run {
             if !self.yes {
                 confirm(&format!("putting back {target} ({})", output::intentions(&plan))).await?;
-                self.check_unchanged(&plan, client).await?;
+                self.check_unchanged(&plan, present, client).await?;
             }
-            Writer { is_rehearsal: false, ..writer }.write(&plan.changes, &destination, self.allow_steps).await?;
+            let writer = Writer { is_rehearsal: false, ..writer };
+            let written = writer.write(&plan.changes, &destination, self.allow_steps).await;
+            if matches!(written, Err(Failure::Apply { made: 1.., .. })) && matches!(state, State::Past(_)) {
+                // Without a point, the next run would undo the last of these steps.
+                print_message(format_args!("to continue, name the same state: --at {}", hex(earlier.zxid)));
+            }
+            written?;
         }
         output::print_summary(&plan, self.dry_run);
         printed
@@ -183,13 +197,20 @@ impl Undo {
     }
 
     /// The user may take long to answer. The txn itself notices new data, but has no condition for an ACL.
-    async fn check_unchanged(&self, plan: &Plan<'_>, client: &Client) -> Result<(), Failure> {
+    async fn check_unchanged(&self, plan: &Plan<'_>, shown: &Present, client: &Client) -> Result<(), Failure> {
         let now = Present::read(client, &self.path).await?;
+        let conflict = |path: &str| {
+            let message = format!("nothing was changed: {path} has changed since the preview");
+            Err(Error::new(Reason::BadVersion, message).into())
+        };
         for change in &plan.changes {
             let versions = |znode: &TreeNode| (znode.stat.mzxid, znode.stat.aversion);
             if change.existing().map(versions) != now.znodes.get(change.path()).map(versions) {
-                let message = format!("nothing was changed: {} has changed since the preview", change.path());
-                return Err(Error::new(Reason::BadVersion, message).into());
+                return conflict(change.path());
+            }
+            let parent = parent_of(change.path()).unwrap_or("/");
+            if shown.znodes.contains_key(parent) && !now.znodes.contains_key(parent) {
+                return conflict(parent);
             }
         }
         Ok(())

@@ -21,7 +21,7 @@ export const LOCK_DIRECTORY = 999_999_999_937;
 function creationsOf({ path, stat }) {
   if (!stat || !Number.isInteger(stat.cversion + stat.num_children)) return undefined;
   const creations = (stat.cversion + stat.num_children) >>> 1;
-  return creations >= stat.num_children || path === "/" ? creations : undefined;
+  return creations >= stat.num_children || path === "/" ? creations : 2 ** 31;
 }
 
 const instruction = (/** @type {string} */ id) => ({ scheme: "subtree", id, perms: "cdrwa" });

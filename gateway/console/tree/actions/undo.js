@@ -4,7 +4,7 @@
 import { account } from "../../account/account.js";
 import { ignore, isProblem } from "../../api/request.js";
 import { getTree, toTransactions, transact } from "../../api/znodes.js";
-import { hasHiddenDigest, isPrivate, OPEN } from "../../data/acls.js";
+import { beyond, hasHiddenDigest, isPrivate, OPEN, protects } from "../../data/acls.js";
 import { areEqual, decode } from "../../data/bytes.js";
 import { isReserved, isWithin, lineageOf, parentOf, topsOf } from "../../data/paths.js";
 import { ask } from "../../ui/dialog.js";
@@ -79,6 +79,10 @@ async function planUndo(top, at) {
 
   const masked = created.find(({ after }) => hasHiddenDigest(after));
   if (masked) throw new Error(`the ACL of ${masked.path} has digests that you may not see, so it cannot come back`);
+  const exposed =
+    pairs.find(({ before, after }) => before && losesProtection(before, after, at)) ??
+    changed.find(({ before, after }) => before && exposes(before, after, at));
+  if (exposed) throw new Error(`${exposed.path} was private then, and others could read it now: change its ACL first`);
   const creation = await planCreations(created.map(({ after }) => after));
   const { operations: creates, warning } = await withCounters(creation.operations, wanted);
   /** @type {Api.Operation[]} */
@@ -86,19 +90,19 @@ async function planUndo(top, at) {
     return { op: "set", path, data, encoding, mzxid: before?.stat.mzxid };
   });
   const transient = topsOf([...then.znodes.keys()].filter((path) => !kept.has(path) && !present.has(path)));
-  const revealed = changed.filter(
-    ({ before, after }) => isPrivate(after.acl ?? OPEN) && !isPrivate(before?.acl ?? OPEN),
+  const blocked = pairs.filter(
+    ({ before, after }) => before && before.mode !== "persistent" && after.mode === "persistent",
   );
   const hidden = Math.max(now.hidden, then.hidden);
   const warnings = [
     exposureWarning(creation),
     gainsWarning(creation),
     warning && note("warn", warning),
-    revealed.length > 0 &&
+    blocked.length > 0 &&
       note(
         "warn",
-        h.p("These values were private, but all callers can read their znodes now:"),
-        pathList(revealed.map(pathOf)),
+        h.p("These were created again as another kind of znode, which they keep:"),
+        pathList(blocked.map(pathOf)),
       ),
     hidden > 0 &&
       note("warn", `This leaves alone ${format.count(hidden, "znode")} that you may not read, or could not then.`),
@@ -135,6 +139,23 @@ function takesValue(present, earlier) {
   return lasts && !areEqual(decode(present), decode(earlier));
 }
 
+/** @param {Api.TreeNode} present @param {Copy} earlier @param {bigint} at */
+function losesProtection(present, earlier, at) {
+  return BigInt(present.stat.czxid) > at && protects(earlier.acl) && !protects(present.acl);
+}
+
+/**
+ * Whether a present znode would show a private value to the wrong callers.
+ * @param {Api.TreeNode} present @param {Copy} earlier @param {bigint} at
+ */
+function exposes(present, { acl: then = OPEN }, at) {
+  const now = present.acl ?? OPEN;
+  if (!isPrivate(then)) return false;
+  // The administrators of the same znode have chosen its further readers. Anyone may have created a new one.
+  if (BigInt(present.stat.czxid) <= at) return !isPrivate(now);
+  return hasHiddenDigest(present) || beyond(now, then).some(({ perms }) => perms.includes("r"));
+}
+
 /**
  * Adds the parents of the `needed` znodes, also those above the top that were deleted with it.
  * @param {string} top @param {bigint} at @param {Znodes} subtree @param {Api.TreeNode[]} needed
@@ -150,7 +171,8 @@ async function withAncestors(top, at, subtree, needed) {
     ancestors.push(...(tree?.znodes ?? []));
   }
   const paths = new Set(["/", ...needed.flatMap(({ path }) => lineageOf(path))]);
-  const znodes = await portable([...ancestors, ...subtree.values()].filter(({ path }) => paths.has(path)));
+  const chosen = [...ancestors, ...subtree.values()].filter(({ path }) => paths.has(path));
+  const znodes = await portable(chosen, { keepsInDoubt: true });
   return znodes.filter(({ path }) => isWithin(path, top) || missing.includes(path));
 }
 

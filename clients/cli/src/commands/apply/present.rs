@@ -22,7 +22,7 @@ pub(crate) enum Kept {
     Reserved,
     Excluded,
     Parent,
-    /// For `undo`: the caller could not read the znode in the earlier state.
+    /// For `undo`: the znode is not new, but missing in the earlier state, usually because the caller could not read it.
     Unknown,
 }
 
@@ -37,7 +37,7 @@ impl Kept {
             Kept::Reserved => "it belongs to the servers",
             Kept::Excluded => "it is excluded",
             Kept::Parent => "a znode below it stays",
-            Kept::Unknown => "you could not read it then",
+            Kept::Unknown => "its earlier state is unknown",
         }
     }
 }
@@ -72,6 +72,11 @@ impl Present {
         }
         let Present { zxid, znodes, foreign, .. } = Present::read_subtree(client, top).await?;
         Ok(Present { zxid, znodes, foreign, ..present })
+    }
+
+    /// Whether the znode from which the subtree was read exists, even if the caller may not read it.
+    pub(crate) fn has_top(&self, top: &str) -> bool {
+        self.znodes.contains_key(top) || self.foreign.contains_key(top)
     }
 
     /// The ACLs at and above a path, the nearest first.

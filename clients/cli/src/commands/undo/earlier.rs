@@ -3,9 +3,8 @@
 use std::collections::{BTreeSet, HashSet};
 
 use futures_util::TryStreamExt as _;
-use quorate_client::{Client, CreateMode, Error, PointInTime, Reason, TreeNode};
+use quorate_client::{Acl, Client, CreateMode, Error, PointInTime, Reason, TreeNode};
 
-use crate::acl_entries::has_masked_digest;
 use crate::acl_rewrite::print_list;
 use crate::commands::apply::present::Present;
 use crate::commands::export_acls::OpenAcls;
@@ -38,7 +37,9 @@ impl Earlier {
     ) -> Result<Earlier, Failure> {
         let (zxid, subtree) = match state.subtree(client, top).await {
             Ok(subtree) => (subtree.zxid, subtree.znodes.try_collect().await?),
-            Err(error) if error.reason() == Reason::NoNode => (zxid_without_top(state, top, present), Vec::new()),
+            Err(error) if error.reason() == Reason::NoNode && present.has_top(top) => {
+                (zxid_without_top(state, top, present), Vec::new())
+            }
             Err(error) => return Err(error.into()),
         };
         let hidden = describe_hidden(&subtree, present);
@@ -47,7 +48,9 @@ impl Earlier {
         znodes.extend(wanted);
 
         let highest = znodes.first().map_or(top, |znode| &znode.path);
-        let mut open_acls = OpenAcls::new(state.is_in_protected_subtree(client, highest).await?);
+        // These znodes return to their own place, so in doubt it does no harm to spell out the open ACL.
+        let may_protect = |acl: &Option<Acl>| acl.as_ref().is_none_or(Acl::is_for_subtree);
+        let mut open_acls = OpenAcls::new(state.acls_above(client, highest).await?.iter().any(may_protect));
         for znode in &mut znodes {
             open_acls.omit_default(znode);
         }
@@ -59,7 +62,7 @@ impl Earlier {
     pub(super) fn warn_of_omissions(&self) {
         print_list("these do not come back, because they belonged to sessions or were to expire", &self.transient);
         if let Some(hidden) = &self.hidden {
-            print_message(format_args!("warning: left alone, with all descendants: {hidden}"));
+            print_message(format_args!("warning: not put back, and neither are the descendants: {hidden}"));
         }
     }
 }
@@ -123,13 +126,4 @@ async fn missing_ancestors(state: State<'_>, client: &Client, present: &Present)
         ancestors.push(state.znode(client, path).await?.ok_or_else(unreadable)?);
     }
     Ok(ancestors)
-}
-
-/// A server shows the digests in an ACL only to callers with ADMIN. A znode without them would lock its users out.
-pub(super) fn check_digests(created: &[ImportedZnode]) -> Result<(), Failure> {
-    let Some(masked) = created.iter().find(|znode| znode.acl.as_ref().is_some_and(has_masked_digest)) else {
-        return Ok(());
-    };
-    let message = format!("the ACL of {} has digests that you may not see: to restore it, you need ADMIN", masked.path);
-    Err(Error::new(Reason::NoAuth, message).into())
 }

@@ -56,6 +56,10 @@ fn untouchable_subtrees<'a>(earlier: &Earlier, present: &'a Present, wanted: &Ha
 
 fn put_back<'a>(earlier: &'a ImportedZnode, present: Option<&'a TreeNode>, plan: &mut Plan<'a>) {
     let Some(present) = present else { return plan.changes.push(Change::Create(earlier)) };
+    if earlier.mode == CreateMode::Persistent && present.mode != CreateMode::Persistent {
+        // A client has created the znode again as another kind, which it keeps.
+        plan.kept.insert(&present.path, reason_of(present.mode));
+    }
     if present.data == earlier.data {
         return plan.unchanged.push(present);
     }

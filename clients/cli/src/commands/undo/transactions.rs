@@ -25,6 +25,8 @@ pub(super) struct Transactions {
     listed: Vec<Transaction>,
     /// Whether older txns may be reverted, too.
     may_have_more: bool,
+    /// Whether the last change before the listed txns is a deletion.
+    follows_deletion: bool,
 }
 
 /// A txn, with the numbers of the persistent znodes in the subtree that it has changed.
@@ -63,6 +65,8 @@ impl Transactions {
         let mut transactions = Transactions::default();
         let visit = |page: &History, at: usize| {
             if page.changes[at].zxid <= zxid {
+                transactions.follows_deletion =
+                    page.changes[at].kind == EventKind::Deleted && is_undoable(page, at, present);
                 return ControlFlow::Break(());
             }
             if is_undoable(page, at, present) { transactions.add(page, at) } else { ControlFlow::Continue(()) }
@@ -111,6 +115,10 @@ impl Transactions {
         }
         if self.may_have_more {
             print_message("  and any earlier transactions since that state");
+        }
+        // A large `deleteall` takes several txns.
+        if self.follows_deletion && self.listed.last().is_some_and(|oldest| oldest.deleted > 0) {
+            print_message("an earlier transaction has deleted znodes here, too: to undo it, pass its zxid to --before");
         }
         if self.listed.iter().any(|txn| txn.author.is_none()) {
             note_missing_authors();
