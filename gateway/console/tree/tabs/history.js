@@ -82,7 +82,8 @@ export function historyTab(root, subject, tabSignal) {
     const counts = kinds.map(([type, same]) => `${format.number(same.length)} ${type}`).join(", ");
     const more = () => (lengths.set(zxid, length + CHANGES_STEP), redraw());
     const goBack = async () => (await undo(subject.path, zxid)) && (subject.refresh(), show());
-    const isUndoable = may.write() && changes.some(({ mode, path = "/" }) => mode === "persistent" && !isReserved(path));
+    const isUndoable =
+      may.write() && changes.some(({ mode, path = "/" }) => mode === "persistent" && !isReserved(path));
     return h.section(
       { class: "transaction", "data-key": zxid },
       h.div(
