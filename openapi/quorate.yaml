@@ -7940,8 +7940,8 @@ components:
           type: string
           description: |-
             `verified`: a token, a certificate or a SASL login has proved the identity. `unverified`: the caller has chosen
-            it along with a password, as any client can. `anonymous`: the caller had no credentials. `expiry`: a session or a
-            znode has expired. `server`: other work of the servers.
+            it along with a password, as any client can. `anonymous`: the caller had no credentials. `expiry`: a session or
+            a znode has expired. `server`: other work of the servers.
           example: verified
     Certificate:
       type: object
@@ -9450,8 +9450,8 @@ components:
         mode:
           type: string
           description: |-
-            The kind of the znode: `persistent`, `ephemeral`, `container` or `ttl`. Missing if the server has read the change
-            from its log at its start. Servers up to 0.1.5 leave it out.
+            The kind of the znode: `persistent`, `ephemeral`, `container` or `ttl`. Missing if the server has read the
+            change from its log at its start. Servers up to 0.1.5 leave it out.
           example: persistent
         path:
           type: string

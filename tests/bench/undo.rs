@@ -1,9 +1,10 @@
 //! Beside a million znodes: the time to read a small subtree as it was, and that in which a deleted one comes back.
 
-use std::cell::Cell;
+use std::thread;
 use std::time::{Duration, Instant};
 
 use futures_util::TryStreamExt as _;
+use quorate_client::ops::StreamTree;
 use quorate_client::{Acl, Client, PointInTime};
 use quorate_tests::harness::{Server, quorate_command};
 
@@ -52,26 +53,20 @@ fn client_of(server: &Server) -> Client {
     Client::builder().addresses([server.address("grpc")]).build()
 }
 
-/// Reads `/app` at the oldest point of a full history. A search, which also works in slices, shows what a slice costs
-/// other requests.
+/// Reads `/app` at the oldest point of a full history. A tree of the present, which is also read in slices, shows what
+/// a slice costs other requests.
 async fn measure_past(plan: &Plan, server: &Server, table: &mut Table) {
     let client = client_of(server);
     let oldest = client.history("/app").await.unwrap().since;
     assert!(oldest > client.get("/app").await.unwrap().stat.czxid, "the history is not full");
     let changes = client.sync().await.unwrap().zxid - oldest;
-    let read_past = async || {
-        let tree = client.stream_tree("/app").with_data().with_acl().at(PointInTime::Zxid(oldest)).await.unwrap();
-        assert_eq!(tree.try_collect::<Vec<_>>().await.unwrap().len(), DELETED as usize + 1);
-    };
-    let search = async || {
-        client.search("/million", "missing").await.unwrap().try_collect::<Vec<_>>().await.unwrap();
-    };
-    let past = beside_gets(server, plan.duration, read_past).await;
-    let searches = beside_gets(server, plan.duration, search).await;
+    let tree = client.stream_tree("/app").with_data().with_acl();
+    let past = beside_gets(server, plan.duration, &tree.clone().at(PointInTime::Zxid(oldest))).await;
+    let present = beside_gets(server, plan.duration, &tree).await;
     let note = format!("{changes} txns back");
     table.add_at_most("1,500 of 1 M znodes as they were", 1.0, past.median_seconds, "s", &note);
-    let note = format!("p99 {:.2} ms, and {:.2} ms during a search", past.get_p99_ms, searches.get_p99_ms);
-    table.add_at_most("get p99 meanwhile", 1.0, past.get_p99_ms / searches.get_p99_ms, "x a search", &note);
+    let note = format!("p99 {:.2} ms, and {:.2} ms beside the present", past.get_p99_ms, present.get_p99_ms);
+    table.add_at_most("get p99 meanwhile", 1.0, past.get_p99_ms / present.get_p99_ms, "x beside the present", &note);
 }
 
 struct Repetitions {
@@ -80,31 +75,33 @@ struct Repetitions {
     get_p99_ms: f64,
 }
 
-/// Repeats `work` for at least `duration`, while another client sends one get after the other.
-async fn beside_gets(server: &Server, duration: Duration, work: impl AsyncFn()) -> Repetitions {
-    let other = client_of(server);
-    other.get("/app").await.unwrap();
-    let is_done = Cell::new(false);
-    let repeat = async {
-        let mut times = Vec::new();
-        let until = Instant::now() + duration;
-        while !is_done.get() {
-            let began = Instant::now();
-            work().await;
-            times.push(began.elapsed().as_secs_f64());
-            is_done.set(Instant::now() >= until);
-        }
-        median(times)
-    };
-    let gets = async {
-        let mut latencies = histogram();
-        while !is_done.get() {
-            let began = Instant::now();
-            other.get("/app").await.unwrap();
-            latencies.record(began.elapsed().as_micros().try_into().unwrap()).unwrap();
-        }
-        latencies.value_at_quantile(0.99) as f64 / 1000.0
-    };
-    let (median_seconds, get_p99_ms) = tokio::join!(repeat, gets);
-    Repetitions { median_seconds, get_p99_ms }
+/// Reads the tree repeatedly for at least `duration`, while another client sends one get after the other.
+async fn beside_gets(server: &Server, duration: Duration, tree: &StreamTree) -> Repetitions {
+    let until = Instant::now() + duration;
+    let address = server.address("grpc").to_owned();
+    // In this thread, the gets would also wait while the trees are decoded.
+    let gets = thread::spawn(move || {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        runtime.block_on(get_p99_ms(&address, until))
+    });
+    let mut times = Vec::new();
+    while Instant::now() < until {
+        let began = Instant::now();
+        let znodes: Vec<_> = tree.clone().await.unwrap().try_collect().await.unwrap();
+        assert_eq!(znodes.len(), DELETED as usize + 1);
+        times.push(began.elapsed().as_secs_f64());
+    }
+    Repetitions { median_seconds: median(times), get_p99_ms: gets.join().unwrap() }
+}
+
+async fn get_p99_ms(address: &str, until: Instant) -> f64 {
+    let client = Client::builder().addresses([address]).build();
+    client.get("/app").await.unwrap();
+    let mut latencies = histogram();
+    while Instant::now() < until {
+        let began = Instant::now();
+        client.get("/app").await.unwrap();
+        latencies.record(began.elapsed().as_micros().try_into().unwrap()).unwrap();
+    }
+    latencies.value_at_quantile(0.99) as f64 / 1000.0
 }

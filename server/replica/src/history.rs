@@ -255,7 +255,7 @@ impl ChangeHistory {
         }
     }
 
-    /// Clears the window, which then begins after the txn with this zxid and time, because changes up to it are unknown.
+    /// Lets the window begin after the txn with this zxid and time, because changes up to it are unknown.
     pub fn push_gap(&mut self, zxid: Zxid, time_ms: i64) {
         assert!(zxid >= self.end, "the history is at {:?} and cannot go back to {zxid:?}", self.end);
         self.known_after = zxid;

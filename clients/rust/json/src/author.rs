@@ -9,8 +9,8 @@ use utoipa::ToSchema;
 #[schema(as = Author)]
 pub struct AuthorDocument {
     /// `verified`: a token, a certificate or a SASL login has proved the identity. `unverified`: the caller has chosen
-    /// it along with a password, as any client can. `anonymous`: the caller had no credentials. `expiry`: a session or a
-    /// znode has expired. `server`: other work of the servers.
+    /// it along with a password, as any client can. `anonymous`: the caller had no credentials. `expiry`: a session or
+    /// a znode has expired. `server`: other work of the servers.
     #[schema(example = "verified")]
     kind: &'static str,
     /// For `verified` and `unverified`: the identity, as `SCHEME:ID`.

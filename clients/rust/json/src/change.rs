@@ -33,8 +33,8 @@ pub struct ChangeDocument<'a> {
     /// 0.1.5 leave it out.
     #[schema(required = false)]
     author: Option<AuthorDocument>,
-    /// The kind of the znode: `persistent`, `ephemeral`, `container` or `ttl`. Missing if the server has read the change
-    /// from its log at its start. Servers up to 0.1.5 leave it out.
+    /// The kind of the znode: `persistent`, `ephemeral`, `container` or `ttl`. Missing if the server has read the
+    /// change from its log at its start. Servers up to 0.1.5 leave it out.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = String, required = false, example = "persistent")]
     mode: Option<&'static str>,

@@ -62,6 +62,7 @@ impl LaterAcls {
 }
 
 /// The result of [`PastZnodes::next`].
+#[expect(clippy::large_enum_variant, reason = "a box would cost each znode an allocation")]
 pub(super) enum Visit {
     /// A znode of the earlier state.
     Znode {

@@ -22,7 +22,7 @@ pub(crate) enum Kept {
     Reserved,
     Excluded,
     Parent,
-    /// For `undo`: the znode is not new, but missing in the earlier state, usually because the caller could not read it.
+    /// For `undo`: the earlier state lacks this old znode, usually because the caller could not read it.
     Unknown,
 }
 

@@ -84,7 +84,7 @@ fn exposes(then: &ImportedZnode, now: &TreeNode, zxid: u64) -> bool {
         // The administrators of this znode have chosen its further readers.
         return grants_all(now_acl, Perms::READ);
     }
-    // Whoever has created the znode again has chosen its readers.
+    // The client that has created the znode again has chosen its readers.
     let was_reader = |entry: &AclEntry| readers(then_acl).any(|it| it.scheme == entry.scheme && it.id == entry.id);
     has_masked_digest(now_acl) || !readers(now_acl).all(was_reader)
 }
