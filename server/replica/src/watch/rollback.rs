@@ -22,9 +22,6 @@ use super::traversal::Traversal;
 use super::visibility::Visibility;
 use crate::history::{ChangeHistory, PackedChange, PastState, Step, StoredAclChange};
 
-/// Looking at the paths of this many changes takes about as long as reading one znode, the unit of a slice.
-const STEPS_PER_ITEM: usize = 8;
-
 /// How far a rollback has come.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Rollback {
@@ -94,7 +91,6 @@ impl Rollback {
         slice: &mut Slice,
     ) -> Result<Option<Zxid>, Error> {
         let oldest = self.oldest_state(subtree, history)?;
-        let mut steps = 0;
         for txn in history.txns_through(self.remaining_through).take_while(|txn| txn.zxid > oldest.zxid) {
             if self.point.includes(txn.zxid, txn.time_ms) {
                 return Ok(Some(self.reached_zxid(txn.zxid)));
@@ -109,8 +105,7 @@ impl Rollback {
                     Step::Acl(change) => subtree.undo_acl_change(change, slice)?,
                 }
                 self.undone_steps += 1;
-                steps += 1;
-                slice.charge(usize::from(steps % STEPS_PER_ITEM == 0), 0);
+                slice.charge(1, 0);
             }
             self.remaining_through = Zxid(txn.zxid.0 - 1);
             self.undone_steps = 0;

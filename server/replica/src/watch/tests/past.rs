@@ -55,7 +55,7 @@ fn changes_elsewhere_are_passed_in_slices_and_take_no_memory() {
         assert!(world.watches.rolled_back_bytes() < 1_000);
         slices += 1;
     }
-    assert!((10..=12).contains(&slices), "{slices} slices");
+    assert!((80..=82).contains(&slices), "{slices} slices");
     assert_eq!(world.take_lines(), ["1: t1@1 /app=old", "1: t1@3 end"]);
 }
 
