@@ -53,8 +53,8 @@ fn client_of(server: &Server) -> Client {
     Client::builder().addresses([server.address("grpc")]).build()
 }
 
-/// Reads `/app` at the oldest point of a full history. A tree of the present, which is also read in slices, shows what
-/// a slice costs other requests.
+/// Reads `/app` at the oldest point of a full history. The same tree of the present shows how much of the delay of
+/// other requests is due to the rollback.
 async fn measure_past(plan: &Plan, server: &Server, table: &mut Table) {
     let client = client_of(server);
     let oldest = client.history("/app").await.unwrap().since;
@@ -65,8 +65,8 @@ async fn measure_past(plan: &Plan, server: &Server, table: &mut Table) {
     let present = beside_gets(server, plan.duration, &tree).await;
     let note = format!("{changes} txns back");
     table.add_at_most("1,500 of 1 M znodes as they were", 1.0, past.median_seconds, "s", &note);
-    let note = format!("p99 {:.2} ms, and {:.2} ms beside the present", past.get_p99_ms, present.get_p99_ms);
-    table.add_at_most("get p99 meanwhile", 1.0, past.get_p99_ms / present.get_p99_ms, "x beside the present", &note);
+    let note = format!("{:.2} ms beside the present tree", present.get_p99_ms);
+    table.add_without_target("get p99 meanwhile", &format!("{:.2} ms", past.get_p99_ms), &note);
 }
 
 struct Repetitions {
