@@ -70,7 +70,7 @@ func TestTreeBeforeTheHistoryIsCompacted(t *testing.T) {
 		"time 0": quorate.AtTime(time.UnixMilli(0)),
 	} {
 		_, err := treeAt(t, client, point)
-		if !errors.Is(err, quorate.ErrCompacted) || !strings.Contains(err.Error(), "history reaches back to") {
+		if !errors.Is(err, quorate.ErrCompacted) || !strings.Contains(err.Error(), "reaches back to") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

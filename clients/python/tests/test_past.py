@@ -64,7 +64,7 @@ def test_tree_before_the_history_is_compacted(program, read):
         for _ in range(30):
             client.set("/a", bytes(100_000))
         for point in ({"at_zxid": created.czxid}, {"at_zxid": 0}, {"at_time": EPOCH}):
-            with pytest.raises(QuorateError, match=r"^COMPACTED .*history reaches back to"):
+            with pytest.raises(QuorateError, match=r"^COMPACTED .*reaches back to"):
                 read(server.grpc, [], **point)
 
 

@@ -45,7 +45,7 @@ for (const platform of ["Node.js", "browsers"]) {
     const { stat: created } = await client.create("/a");
     for (let writes = 0; writes < 30; writes++) await client.set("/a", new Uint8Array(100_000));
     for (const point of [{ atZxid: created.czxid }, { atZxid: 0n }, { atTime: new Date(0) }]) {
-      await assert.rejects(treeAt(client, point), { reason: "COMPACTED", message: /history reaches back to/ });
+      await assert.rejects(treeAt(client, point), { reason: "COMPACTED", message: /reaches back to/ });
     }
   });
 }

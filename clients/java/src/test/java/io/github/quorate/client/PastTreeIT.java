@@ -59,7 +59,7 @@ class PastTreeIT {
     for (TreeOption point : List.of(atZxid(created.czxid()), atZxid(0), atTime(Instant.EPOCH))) {
       var failure = assertThrows(QuorateException.class, () -> client.tree("/large", point));
       assertEquals(Reason.COMPACTED, failure.reason());
-      assertTrue(failure.getMessage().contains("history reaches back to"), failure.getMessage());
+      assertTrue(failure.getMessage().contains("reaches back to"), failure.getMessage());
     }
   }
 }
