@@ -115,6 +115,7 @@ impl World {
     fn start_from_copy(&mut self, id: Id) {
         self.start(id);
         self.server(id).flipped = self.servers[self.after_leader(0).0].flipped.clone();
+        self.server(id).was_flipped |= self.servers[id.0].flipped.is_some();
         self.wait_for("a copy of the leader's state", LIMIT_MS, |world| world.status_of(id).serving);
         assert!(self.count_of("snapshots installed") > 0, "the server has caught up from the log");
     }

@@ -418,6 +418,10 @@ impl World {
 
     fn check_past_trees(&mut self, past_trees: &PastTrees) {
         for id in self.running_ids() {
+            // A value with a flipped bit stays in the history of its server when a txn overwrites it.
+            if self.servers[id.0].was_flipped {
+                continue;
+            }
             let now = self.now_of(id);
             let process = self.servers[id.0].process.as_mut().expect("the server runs");
             if past_trees.check(&mut process.replica, now) > 0 {
