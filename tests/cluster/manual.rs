@@ -141,7 +141,8 @@ fn readme_works_as_printed() {
 
 #[test]
 fn page_on_apply_works_as_printed() {
-    let (server, dir) = (Server::start(), tempfile::tempdir().unwrap());
+    let server = Server::start();
+    let dir = tempfile::tempdir().unwrap();
     let page = include_str!("../../docs/using/apply.md");
     Reader::new(dir.path())
         .follow(&page.replace("$ quorate", &format!("$ quorate --server {}", server.address("grpc"))));

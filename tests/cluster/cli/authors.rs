@@ -38,8 +38,12 @@ async fn all_servers_name_the_same_authors_also_after_a_restart() {
     for id in 1..=3 {
         assert_eq!(authors(&Terminal::of(ensemble.server(id))), expected, "server {id}");
     }
-    (1..=3).for_each(|id| ensemble.kill(id));
-    (1..=3).for_each(|id| ensemble.restart(id));
+    for id in 1..=3 {
+        ensemble.kill(id);
+    }
+    for id in 1..=3 {
+        ensemble.restart(id);
+    }
     ensemble.wait_until_serving(&[1, 2, 3]).await;
     for id in 1..=3 {
         let it = Terminal::of(ensemble.server(id));

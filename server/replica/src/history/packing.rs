@@ -59,7 +59,9 @@ pub(super) fn put_stat(out: &mut Vec<u8>, stat: &Stat, base: DeltaBase) {
         u64::from(stat.data_length),
         u64::from(stat.num_children),
     ];
-    let (mut bytes, mut len, mut present) = ([0; STAT_BYTES_MAX], 2, 0u16);
+    let mut bytes = [0; STAT_BYTES_MAX];
+    let mut len = 2;
+    let mut present = 0u16;
     for (at, difference) in differences.into_iter().enumerate() {
         if difference != 0 {
             present |= 1 << at;
@@ -121,7 +123,8 @@ impl<'a> Unpacker<'a> {
 
     #[inline]
     pub(super) fn varint(&mut self) -> u64 {
-        let (mut number, mut shift) = (0, 0);
+        let mut number = 0;
+        let mut shift = 0;
         loop {
             let byte = self.byte();
             number |= u64::from(byte & 0x7f) << shift;

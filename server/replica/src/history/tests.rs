@@ -107,7 +107,9 @@ fn window_moves_and_invalidates_old_cursors() {
 fn all_content_of_changes_is_counted() {
     let bytes_of = |make: &dyn Fn(Zxid) -> Change| {
         let mut history = ChangeHistory::new(z(0), 1 << 30);
-        (1..=10_000).for_each(|counter| history.push(TxnChanges::new(z(counter), 0, vec![make(z(counter))])));
+        for counter in 1..=10_000 {
+            history.push(TxnChanges::new(z(counter), 0, vec![make(z(counter))]));
+        }
         history.bytes() / 10_000
     };
     let check = |name: &str, more: usize, make: &dyn Fn(Zxid) -> Change| {
@@ -160,7 +162,9 @@ fn ordinary_changes_take_less_than_100_bytes_besides_their_data() {
                 BeforeImage { kind: NodeKind::Persistent, overwritten: OverwrittenStat::of_parent(parent) };
             Change { path, stat, acl, parent_acl, before_image: Some(before_image), ..change(zxid, 0, 100) }
         };
-        (0..50_000).for_each(|at| history.push(TxnChanges::new(z(1_000_000 + at), 0, vec![make(at)])));
+        for at in 0..50_000 {
+            history.push(TxnChanges::new(z(1_000_000 + at), 0, vec![make(at)]));
+        }
         // Includes 100 B of data.
         let each = history.bytes() / 50_000;
         assert!(each < 200, "{each} B");
@@ -192,7 +196,9 @@ fn window_stays_nearly_full() {
 #[test]
 fn every_complete_segment_has_many_txns() {
     let mut history = ChangeHistory::new(z(0), 1 << 20);
-    (1..=10_000).for_each(|counter| history.push(TxnChanges::new(z(counter), 0, vec![change(z(counter), 0, 100)])));
+    for counter in 1..=10_000 {
+        history.push(TxnChanges::new(z(counter), 0, vec![change(z(counter), 0, 100)]));
+    }
     let firsts: Vec<u64> = history.segments.iter().map(Segment::first).collect();
     assert!(firsts.windows(2).all(|pair| pair[1] - pair[0] > 100), "{firsts:?}");
 }

@@ -163,7 +163,7 @@ impl TreeStream {
     /// Returns the znode unless a search leaves it out.
     fn select(&self, node: TreeNode, slice: &mut Slice) -> Option<TreeNode> {
         let Some(search) = &self.request.search else { return Some(node) };
-        let data = node.data.as_deref().filter(|_| search.reads_data()).unwrap_or_default();
+        let data = if search.reads_data() { node.data.as_deref().unwrap_or_default() } else { &[] };
         slice.charge_reading(data.len());
         if search.find_in_data(data).is_some() {
             return Some(node);

@@ -88,9 +88,10 @@ fn delete_new<'a>(
     // In this order, children come before their parents.
     for (path, znode) in present.znodes.iter().rev() {
         let is_new = znode.stat.czxid > zxid && !wanted.contains(path.as_str());
-        let Some(parent) = parent_of(path).filter(|_| is_new && untouchable.top_above(path).is_none()) else {
+        if !is_new || untouchable.top_above(path).is_some() {
             continue;
-        };
+        }
+        let Some(parent) = parent_of(path) else { continue };
         let is_deletable = match znode.mode {
             CreateMode::Container => emptied.contains(path.as_str()),
             mode => mode == CreateMode::Persistent,

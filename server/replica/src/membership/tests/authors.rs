@@ -25,13 +25,17 @@ fn author_of_new(world: &mut World, path: &str) -> Option<Author> {
 fn authors_need_the_setting_and_the_support_of_all_members() {
     let mut world = world_where_two_lacks(Features::AUTHORS, ONE);
     let set = |world: &mut World, is_on| {
-        world.servers.values_mut().for_each(|server| server.replica.cx.config.record_authors = is_on);
+        for server in world.servers.values_mut() {
+            server.replica.cx.config.record_authors = is_on;
+        }
         world.advance(100);
     };
     set(&mut world, true);
     assert_eq!(author_of_new(&mut world, "/a"), None);
     world.reduced_features.clear();
-    [TWO, THREE, ONE].into_iter().for_each(|server| transfer_leadership(&mut world, server));
+    for server in [TWO, THREE, ONE] {
+        transfer_leadership(&mut world, server);
+    }
     assert_eq!(author_of_new(&mut world, "/b"), Some(Author::Anonymous));
     set(&mut world, false);
     assert_eq!(author_of_new(&mut world, "/c"), None);

@@ -388,7 +388,9 @@ fn each_earlier_state_equals_its_copy_or_is_refused() {
                 run.restart();
             }
             for at in 0..run.copies.len() {
-                callers.iter().for_each(|caller| run.check(at, caller));
+                for caller in &callers {
+                    run.check(at, caller);
+                }
             }
         }
         assert_eq!((run.server.replica.tree().view_count(), run.server.replica.watches.rolled_back_bytes()), (0, 0));
