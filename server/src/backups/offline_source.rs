@@ -127,7 +127,7 @@ impl OfflineSource {
             print_message(format_args!("{}{rest}", escape_line(&format!("{line:.LINE_CHARACTERS_MAX$}"))));
         }
         if until.is_after_log(&state) {
-            let advice = "for its newest state, omit the time";
+            let advice = "name an earlier time, or a zxid that `quorate log dump` shows";
             return Err(Failure::Other(format!("{}: the log ends before that time; {advice}", dir.display())));
         }
         Ok(state.into_parts())
