@@ -13,6 +13,7 @@ import { explain, readTlsOptions, type TlsOptions } from "../tls.js";
 import { TransferProgress } from "../transfer-progress.js";
 import { Channels } from "./channels.js";
 import { HttpProxy } from "./http-proxy.js";
+import { watchForLostReset } from "./lost-reset.js";
 import { Rpc } from "./rpc.js";
 import { GrpcSession } from "./session.js";
 import { connectTcp, hostOf, portOf } from "./tcp.js";
@@ -76,6 +77,7 @@ async function start(address: Address, tcp: Socket, signal: AbortSignal, options
   };
   // Not at once, because this resets all streams: see `Rpc.cancel`.
   const close = () => void setImmediate(destroy);
+  if (hasTls) watchForLostReset(tcp, close);
   const name = (hasTls ? options.tls?.serverName : undefined) ?? hostOf(url);
   const authority = `${isIP(name) === 6 ? `[${name}]` : name}:${portOf(url)}`;
   try {

@@ -4,7 +4,7 @@ import { sign } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
-import type { AddressInfo, Socket } from "node:net";
+import { type AddressInfo, connect, createServer as createTcpServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { after, test, type TestContext } from "node:test";
 import { createServer as createTlsServer } from "node:tls";
@@ -13,6 +13,7 @@ import { Client } from "@quorate/client";
 import type { TestServer } from "@quorate/client/testing";
 
 import { HAS_IPV6, mockNames } from "../network.js";
+import { ignore } from "../peer.js";
 import { forward, needsServer, newHome, patient, setEnvironment, splice, startServer, until } from "../servers.js";
 
 const AUTH = `
@@ -166,6 +167,34 @@ test("keys in PKCS #1 and SEC 1 pass a terminator with TLS 1.2", needsServer, as
     await client.get("/");
     client.close();
   }
+});
+
+test("a client notices the reset of a TLS connection while it writes", needsServer, async (context) => {
+  let afterNextReply: ((socket: Socket) => void) | undefined;
+  const proxy = createTcpServer({ noDelay: true }, (socket) => {
+    const onward = connect(Number(new URL(url).port), "127.0.0.1");
+    socket.on("error", ignore).on("close", () => onward.destroy());
+    socket.pipe(onward).on("error", ignore);
+    onward.on("data", (reply) => {
+      socket.write(reply);
+      afterNextReply?.(socket);
+      afterNextReply = undefined;
+    });
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  context.after(() => void proxy.close());
+  const { port } = proxy.address() as AddressInfo;
+  using client = new Client(`https://localhost:${port}`, { tls: { ca }, token: mint("alice") });
+  for (let round = 0; round < 5; round++) await client.get("/");
+
+  // One write meets the reset, and the reply that has arrived before the reset causes another write.
+  const duringReset = new Promise((resolve) => {
+    afterNextReply = (socket) => {
+      socket.resetAndDestroy();
+      resolve(client.get("/"));
+    };
+  });
+  await Promise.all([duringReset, client.get("/").then(() => client.get("/"))]);
 });
 
 test("a client uses the znodes of its tenant", needsServer, async () => {
