@@ -458,6 +458,17 @@ mod tests {
     }
 
     #[test]
+    fn founding_is_named_before_its_server_has_applied_a_txn() {
+        let found = judge(|all| {
+            let figures = figures(all, 2);
+            figures.foreign_ids = vec![3];
+            figures.founding_id = Some(0xf);
+            figures.storage = Some(proto::StorageSummary { logged_zxid: 0x7, ..Default::default() });
+        });
+        assert!(found[0].2.contains("(server 2: founding 0xf, zxid 0x7)"), "{found:?}");
+    }
+
+    #[test]
     fn no_further_old_member_is_started_if_one_cannot_wait() {
         let found = judge(|all| {
             let recovery = proto::Recovery { recovered_id: 1, old_id: 2, zxid: 7, old_can_wait: false };

@@ -105,10 +105,13 @@ fn of_stray(id: u32) -> ClusterProblem {
 
 /// `None` for a server without data, or of an earlier release.
 fn describe_disk(id: u32, figures: &ServerFigures) -> Option<String> {
-    if figures.last_txn_ms == 0 {
-        return None;
-    }
-    let founding = figures.founding_id.map_or("unknown".to_owned(), |founding| format!("{founding:#x}"));
     let zxid = figures.storage?.logged_zxid;
-    Some(format!("server {id}: founding {founding}, zxid {zxid:#x}, written {}", Timestamp(figures.last_txn_ms)))
+    // After a crash, a server applies the end of its log only when it has a leader. Until then, it may know no time.
+    let written = match figures.last_txn_ms {
+        0 if figures.founding_id.is_none() => return None,
+        0 => String::new(),
+        time_ms => format!(", written {}", Timestamp(time_ms)),
+    };
+    let founding = figures.founding_id.map_or("unknown".to_owned(), |founding| format!("{founding:#x}"));
+    Some(format!("server {id}: founding {founding}, zxid {zxid:#x}{written}"))
 }
