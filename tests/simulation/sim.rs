@@ -259,6 +259,7 @@ fn ensemble_survives_random_faults() {
     assert!(failed.is_empty(), "failed seeds:\n{}", failed.join("\n"));
     let mut counts: BTreeMap<String, u64> = BTreeMap::new();
     let simulated_ms: u64 = summaries.iter().map(|summary| summary.simulated_ms).sum();
+    let traces = summaries.iter().fold(0_u64, |hash, summary| hash.rotate_left(1) ^ summary.trace);
     for (name, count) in summaries.into_iter().flat_map(|summary| summary.counts) {
         *counts.entry(name).or_default() += count;
     }
@@ -268,6 +269,8 @@ fn ensemble_survives_random_faults() {
         began.elapsed().as_secs_f64(),
     ));
     report::note(&format!("simulator: {counts:?}"));
+    // A change that is meant to keep the behaviour of the replica keeps this hash.
+    report::note(&format!("simulator: the hash of all traces is {traces:016x}"));
     for name in REQUIRED_EVENTS {
         assert!(seeds < SEEDS || counts.get(*name).is_some_and(|count| *count > 0), "{name}: never in {seeds} seeds");
     }
