@@ -1,5 +1,8 @@
 //! Compiles `quorate/v1/*.proto` and `quorate/peer/v1/*.proto` without `protoc`.
 
+#[path = "build/methods.rs"]
+mod methods;
+
 use std::error::Error;
 use std::path::Path;
 
@@ -25,6 +28,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let descriptors = protox::compile(PUBLIC, ["."])?;
     let out = std::env::var("OUT_DIR")?;
     std::fs::write(Path::new(&out).join("descriptors.bin"), prost::Message::encode_to_vec(&descriptors))?;
+    std::fs::write(Path::new(&out).join("methods.rs"), methods::generate(&descriptors))?;
     let public = tonic_prost_build::configure().build_transport(false);
     public.compile_fds_with_config(descriptors, config())?;
     let peer = tonic_prost_build::configure().build_client(false).build_server(false);

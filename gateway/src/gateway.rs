@@ -13,7 +13,7 @@ use http::Version;
 use http::header::{AUTHORIZATION, HeaderMap, HeaderValue};
 use http::request::Parts;
 use prometheus_client::registry::Registry;
-use quorate_client::Client;
+use quorate_client::{Builder, Client};
 use quorate_net::connections::connection::Connection;
 use quorate_net::memory::{Charge, PROCESS, Use};
 use quorate_net::subscribers::Subscriber;
@@ -82,10 +82,13 @@ pub(crate) struct GatewayState {
 }
 
 impl Gateway {
-    pub(crate) fn new(client: Client, config: Config) -> Gateway {
+    pub(crate) fn new(servers: Builder, config: Config) -> Gateway {
+        let mut servers = servers.independent_calls();
+        // A gateway in a server gets the values of the tree itself, and no copies.
         if !config.is_in_server {
-            client.set_intake(Arc::new(Intake::new(&config.flow)));
+            servers = servers.intake(Arc::new(Intake::new(&config.flow)));
         }
+        let client = servers.build();
         let state = GatewayState {
             caller_clients: (config.passes_tokens || config.passes_passwords)
                 .then(|| CallerClients::new(client.clone())),

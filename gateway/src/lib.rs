@@ -36,7 +36,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing;
 use http::StatusCode;
 use http::header::LOCATION;
-use quorate_client::Client;
+use quorate_client::Builder;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
@@ -57,20 +57,20 @@ pub use crate::serve::handshake::Handshake;
 pub use crate::serve::serve;
 pub use crate::serve::threads::{Placement, Routers};
 
-/// Returns the gateway's routes, which send their calls through `client`.
-pub fn router(client: Client, config: Config) -> Router {
-    assemble(api().into(), Arc::new(Gateway::new(client, config)), Router::new())
+/// Returns the gateway's routes, which send their calls through a client with the settings in `servers`.
+pub fn router(servers: Builder, config: Config) -> Router {
+    assemble(api().into(), Arc::new(Gateway::new(servers, config)), Router::new())
 }
 
 /// Returns a function that makes the routes for one thread. Each thread gets connections and Channels of its own to the
-/// servers of `client`. `for_operators` gets the route `/metrics`, and may protect it and add others. The same checks and
+/// `servers`. `for_operators` gets the route `/metrics`, and may protect it and add others. The same checks and
 /// headers apply to all routes, and the limits to all threads together.
 pub fn router_for_each_thread(
-    client: Client,
+    servers: Builder,
     config: Config,
     for_operators: impl FnOnce(Router) -> Router,
 ) -> impl Fn() -> Router + Send + Sync {
-    let (routes, gateway) = (Router::from(api_without_metrics()), Arc::new(Gateway::new(client, config)));
+    let (routes, gateway) = (Router::from(api_without_metrics()), Arc::new(Gateway::new(servers, config)));
     let others = for_operators(Router::from(metrics_route()).with_state(Arc::clone(&gateway)));
     move || assemble(routes.clone(), Arc::new(gateway.for_another_thread()), others.clone())
 }

@@ -80,7 +80,7 @@ fn impatient_flow() -> Flow {
 }
 
 fn gateway(fake: &FakeServer) -> Router {
-    router(fake.client(), Config::default())
+    router(fake.builder(), Config::default())
 }
 
 async fn send(gateway: &Router, request: Builder, body: impl Into<Body>) -> TestResponse {

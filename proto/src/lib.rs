@@ -4,11 +4,7 @@
 //! type of `bytes` fields, such as the data of znodes, is [`bytes::Bytes`].
 
 #[doc(hidden)]
-pub mod framing;
-#[doc(hidden)]
-pub mod handover;
-#[doc(hidden)]
-pub mod values;
+pub mod rpc;
 
 /// The public API, version 1.
 #[allow(missing_docs, clippy::all, clippy::pedantic, unreachable_pub)]

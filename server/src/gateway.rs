@@ -12,7 +12,7 @@ use anyhow::Context;
 use clap::Args;
 use prometheus_client::encoding::text;
 use prometheus_client::registry::Registry;
-use quorate_client::Client;
+use quorate_client::Builder;
 use quorate_gateway::{Exposition, Handshake, Origins, Placement, Routers};
 use quorate_net::connections::descriptors::Descriptors;
 use quorate_net::connections::{listener, time_shared};
@@ -220,13 +220,12 @@ fn check_servers(options: &Options, client: &quorate_cli::Global) -> Result<(), 
     Err(ConfigError::Invalid { setting: "server", value: exposed.join(","), reason: reason.to_owned() })
 }
 
-/// Returns the client for the servers. It does not fail fast, because servers may be unreachable for a short time.
-fn servers_client(options: &Options, client: &quorate_cli::Global) -> Client {
+/// Returns the settings of the client for the servers. It does not fail fast, because servers may be unreachable for a short time.
+fn servers_client(options: &Options, client: &quorate_cli::Global) -> Builder {
     // The builder leaves out the operator's own token, which must not give its rights to the gateway's clients.
     let builder = client.builder();
     let builder = if options.tokens { builder.forwards_tokens() } else { builder };
-    let builder = if options.insecure { builder.allow_token_without_tls() } else { builder };
-    builder.build()
+    if options.insecure { builder.allow_token_without_tls() } else { builder }
 }
 
 pub(crate) fn placement(threads: &ApiThreads) -> Placement {

@@ -8,19 +8,19 @@ mod service_manager;
 pub(crate) mod temporary;
 
 use std::io::Write;
-use std::net::SocketAddr;
 use std::process::ExitCode;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
 use quorate_cli::print_message;
-use quorate_client::Client;
+use quorate_client::{Builder, Client};
 use quorate_gateway::{Exposition, Origins, Routers};
 use quorate_net::connections::{listener, time_shared};
 use quorate_net::tls::Acceptor;
 use quorate_server::admin;
 use quorate_server::config::{Config, ConfigError, PrintAddresses, Settings};
-use quorate_server::server::{Credentials, Failure, LocalConnector, Server};
+use quorate_server::server::{Credentials, Failure, Server};
 
 pub(crate) use self::addresses::example_address;
 use self::addresses::{Addresses, print_addresses};
@@ -186,7 +186,7 @@ async fn run_once(
     }
     let gateway = gateway_config(config, &server);
     server.register_metrics(|registry| gateway.metrics.register(registry));
-    let client = local_client(addresses.grpc, server.local(), gateway.passes_tokens);
+    let client = local_client(&server, gateway.passes_tokens);
     let monitoring = monitoring.serve(&server, &client, &gateway);
     let api = server.zookeeper().clone();
     let for_operators = |metrics| admin::routes(api, metrics);
@@ -289,10 +289,9 @@ fn gateway_config(config: &Config, server: &Server) -> quorate_gateway::Config {
     }
 }
 
-/// A client of this process's own gRPC API. The client knows the server by its address, but connects in memory.
-fn local_client(grpc: SocketAddr, local: LocalConnector, forwards_tokens: bool) -> Client {
-    let builder = Client::builder().addresses([grpc.to_string()]).in_process(local.api.local_calls());
-    let builder = if forwards_tokens { builder.forwards_tokens() } else { builder };
-    // Tokens and passwords stay within the process, so they need no TLS.
-    builder.allow_token_without_tls().connector(move |_| std::future::ready(local.connect())).build()
+/// The settings of a client that calls the gRPC API of this process as a function.
+fn local_client(server: &Server, forwards_tokens: bool) -> Builder {
+    let builder = Client::builder().addresses([server.grpc_address().to_string()]);
+    let builder = builder.in_process(Arc::new(server.local_transport()));
+    if forwards_tokens { builder.forwards_tokens() } else { builder }
 }

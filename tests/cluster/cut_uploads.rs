@@ -7,7 +7,7 @@ use bytes::{Bytes, BytesMut};
 use futures_util::{TryStreamExt as _, stream};
 use quorate_client::{Client, Consistency, Reason};
 use quorate_jute::{RequestHeader, frame};
-use quorate_proto::framing;
+use quorate_proto::rpc::framing;
 use quorate_proto::v1::{self, channel_operation::Operation, restore_request::Part};
 use quorate_simulation::report;
 use quorate_tests::harness::{Gateway, Server, WAIT_MAX, http2, wait};

@@ -1,18 +1,18 @@
 //! `Builder`: the settings of a client.
 
+mod gateway;
+
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::BoxFuture;
+use quorate_proto::rpc::transport::Transport;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tonic::body::Body;
-use tonic::codegen::http::{Request, Response};
 
 use crate::chroot::Chroot;
-use crate::connection::authorized_channel::InProcess;
 use crate::connection::connection_pool::ConnectionPool;
+use crate::connection::intake::Intake;
 use crate::connection::{ConnectionManager, Connector, Dialer, is_exposed};
 use crate::core::observed_state::ObservedState;
 use crate::core::request_ids::RequestIds;
@@ -45,7 +45,9 @@ pub struct Builder {
     addresses: Vec<String>,
     in_order: bool,
     connector: Connector,
-    in_process: Option<InProcess>,
+    in_process: Option<Arc<dyn Transport>>,
+    intake: Option<Arc<dyn Intake>>,
+    has_independent_calls: bool,
     tls: Option<Tls>,
     credentials: Credentials,
     access: Access,
@@ -64,6 +66,8 @@ impl Default for Builder {
             in_order: false,
             connector: Connector::Tcp,
             in_process: None,
+            intake: None,
+            has_independent_calls: false,
             tls: None,
             credentials: Credentials::default(),
             access: Access::Channel,
@@ -187,17 +191,6 @@ impl Builder {
         self
     }
 
-    /// For the gateway in a server: passes the calls to this function, while the [`Builder::connector`] can connect.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn in_process(
-        mut self,
-        serve: impl Fn(Request<Body>) -> BoxFuture<'static, Response<Body>> + Send + Sync + 'static,
-    ) -> Builder {
-        self.in_process = Some(InProcess(Arc::new(serve)));
-        self
-    }
-
     /// Transport of calls. Default: [`Access::Channel`].
     #[must_use]
     pub fn access(mut self, access: Access) -> Builder {
@@ -282,7 +275,8 @@ impl Builder {
         let observed = Arc::new(ObservedState::default());
         let dialer = Dialer::new(self.addresses, self.connector, self.tls, self.connect_timeout)
             .in_order(self.in_order)
-            .with_in_process(self.in_process);
+            .with_in_process(self.in_process)
+            .with_intake(self.intake);
         let dialer = dialer.require_token_support(self.credentials.need_token_support());
         let new_pool = |dialer| {
             let first = ConnectionManager::new(Arc::new(dialer), Arc::clone(&observed));
@@ -300,6 +294,7 @@ impl Builder {
             outstanding_max: self.outstanding_max,
             idempotent_writes: self.idempotent_writes,
             fail_fast: self.fail_fast,
+            has_independent_calls: self.has_independent_calls,
             cache_start: self.cache_start,
         });
         let transport = match self.access {

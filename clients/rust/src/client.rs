@@ -7,7 +7,7 @@ use crate::core::Core;
 use crate::core::request_ids::RequestIds;
 use crate::credentials::Credentials;
 use crate::transport::CallTransport;
-use crate::{Error, Header, Timeline};
+use crate::{Error, Header, Reason, Timeline};
 
 /// Access to an ensemble. Cheap to clone; clones share everything.
 ///
@@ -214,6 +214,8 @@ impl Client {
     /// # Errors
     /// [`crate::Reason::Unreachable`].
     pub async fn grpc(&self) -> Result<tonic::transport::Channel, Error> {
-        Ok(self.core.call_connections().get().await?.unauthorized_channel())
+        let connection = self.core.call_connections().get().await?;
+        let in_process = || Error::new(Reason::Unreachable, "a server in this process has no connection");
+        connection.grpc_channel.clone().ok_or_else(in_process)
     }
 }

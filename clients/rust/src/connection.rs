@@ -4,37 +4,39 @@
 //! Only one call dials at a time; the others wait for its result.
 
 mod address;
-pub(crate) mod authorized_channel;
+pub(crate) mod authorized_transport;
 pub(crate) mod connection_pool;
 mod connector;
 mod dialer;
 mod handshake_probe;
 pub(crate) mod intake;
 mod message_scanner;
+mod network_transport;
 mod proxy;
 mod race;
 mod response_check;
+pub(crate) mod responses;
 mod standard_services;
-pub(crate) mod streaming;
 pub(crate) mod tls;
 pub(crate) mod transfer_monitor;
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use futures_util::future::Either;
 use parking_lot::Mutex;
+use quorate_proto::rpc::transport::{HealthCheck, Transport};
 use quorate_proto::v1;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 use tonic::transport::Channel;
 
-use self::authorized_channel::{AuthorizedChannel, InProcess};
+use self::authorized_transport::AuthorizedTransport;
 use self::dialer::Dialed;
 use self::intake::Intake;
+use self::network_transport::NetworkTransport;
 use self::response_check::ResponseCheck;
 use self::transfer_monitor::TransferProgress;
 use crate::core::backoff::Backoff;
@@ -45,10 +47,6 @@ use crate::{Error, Header, Reason, Role, Timeline};
 pub(crate) use self::address::is_exposed;
 pub(crate) use self::connector::Connector;
 pub(crate) use self::dialer::Dialer;
-
-/// Maximum size of a decoded message. A page of children or data has at most 1 MiB, and a server puts several replies
-/// into one message.
-const MESSAGE_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// Time after which the client leaves a server that looks for a leader. Elections are shorter, so the server is
 /// probably partitioned from the others.
@@ -71,13 +69,13 @@ const UNSENT: &str = "the request was not sent before the deadline: the client w
 /// A connection to one server.
 #[derive(Debug)]
 pub(crate) struct Connection {
-    grpc_channel: Channel,
+    pub(crate) transport: Arc<dyn Transport>,
+    /// The HTTP/2 connection below `transport`; `None` for a server in this process.
+    pub(crate) grpc_channel: Option<Channel>,
     pub(crate) transfers: TransferProgress,
     /// Whether a narrow window would slow a stream down.
     is_distant: bool,
-    /// Takes the place of `grpc_channel` for all calls but the checks of the connection.
-    in_process: Option<InProcess>,
-    intake: Arc<OnceLock<Arc<dyn Intake>>>,
+    intake: Option<Arc<dyn Intake>>,
     /// Index of the server's address in the [`Dialer`].
     address_index: usize,
     /// Address of the server if others on the network can read the connection; `None` with TLS and on loopback.
@@ -92,15 +90,16 @@ pub(crate) struct Connection {
 }
 
 impl Connection {
-    fn new(dialed: Dialed, address_index: usize, dialer: &Dialer) -> Connection {
+    /// Returns a connection without the properties of a network, as for a server in this process.
+    fn new(transport: Arc<dyn Transport>, address_index: usize) -> Connection {
         Connection {
-            grpc_channel: dialed.channel,
-            transfers: dialed.transfers,
-            is_distant: dialer.record_round_trip(address_index, dialed.round_trip) >= DISTANT,
+            transport,
+            grpc_channel: None,
+            transfers: TransferProgress::default(),
+            is_distant: false,
+            intake: None,
             address_index,
-            in_process: dialer.in_process.clone(),
-            intake: Arc::clone(&dialer.intake),
-            exposed_address: dialer.exposed_address(address_index).map(str::to_owned),
+            exposed_address: None,
             looking_since: Mutex::new(None),
             retired: watch::Sender::new(false),
             response_check: ResponseCheck::default(),
@@ -108,12 +107,30 @@ impl Connection {
         }
     }
 
-    /// Returns the connection for calls with the present token, and with the chosen tenant.
+    fn over_network(dialed: Dialed, address_index: usize, dialer: &Dialer) -> Connection {
+        let response_check = ResponseCheck::default();
+        let transport = NetworkTransport {
+            channel: dialed.channel.clone(),
+            response_check: response_check.clone(),
+            intake: dialer.intake.clone(),
+        };
+        Connection {
+            grpc_channel: Some(dialed.channel),
+            transfers: dialed.transfers,
+            is_distant: dialer.record_round_trip(address_index, dialed.round_trip) >= DISTANT,
+            intake: dialer.intake.clone(),
+            exposed_address: dialer.exposed_address(address_index).map(str::to_owned),
+            response_check,
+            ..Connection::new(Arc::new(transport), address_index)
+        }
+    }
+
+    /// Returns the transport for calls with the present token, and with the chosen tenant.
     ///
     /// # Errors
     /// [`Reason::AuthFailed`] if there is no valid token, or if others on the network could read it;
     /// [`Reason::BadArguments`] for an invalid tenant.
-    pub(crate) async fn authorize(&self, credentials: &Credentials) -> Result<AuthorizedChannel, Error> {
+    pub(crate) async fn authorize(&self, credentials: &Credentials) -> Result<AuthorizedTransport, Error> {
         let tenant = credentials.tenant()?;
         let token = credentials.token().await?;
         match &self.exposed_address {
@@ -123,12 +140,7 @@ impl Connection {
                 );
                 Err(Error::new(Reason::AuthFailed, text))
             }
-            _ => {
-                let channel =
-                    self.in_process.clone().map_or_else(|| Either::Left(self.grpc_channel.clone()), Either::Right);
-                let (check, intake) = (self.response_check.clone(), self.intake.get().cloned());
-                Ok(AuthorizedChannel::new(channel, token, tenant, credentials, check, intake))
-            }
+            _ => Ok(AuthorizedTransport::new(Arc::clone(&self.transport), token, tenant, credentials)),
         }
     }
 
@@ -138,12 +150,7 @@ impl Connection {
         if !self.is_distant {
             return None;
         }
-        self.intake.get()?.reserve_window(dialer::STREAM_WINDOW_BYTES as usize)
-    }
-
-    /// Returns the connection for calls without a token.
-    pub(crate) fn unauthorized_channel(&self) -> Channel {
-        self.grpc_channel.clone()
+        self.intake.as_ref()?.reserve_window(dialer::STREAM_WINDOW_BYTES as usize)
     }
 
     /// Marks the error as that of an unapplied write if an API other than the gRPC API replied to the call.
@@ -158,7 +165,8 @@ impl Connection {
 
     /// Whether a proxy passes a unary call on to a server, and replies soon.
     pub(crate) async fn is_behind_proxy(&self) -> bool {
-        timeout(HEALTH_TIMEOUT, standard_services::is_behind_proxy(self.grpc_channel.clone())).await.unwrap_or(false)
+        let Some(channel) = self.grpc_channel.clone() else { return false };
+        timeout(HEALTH_TIMEOUT, standard_services::is_behind_proxy(channel)).await.unwrap_or(false)
     }
 
     /// From now on, the Channels on this connection make unary calls.
@@ -183,7 +191,7 @@ impl Connection {
         tokio::select! {
             biased;
             () = self.retired() => false,
-            checked = timeout(HEALTH_TIMEOUT, standard_services::check_health(self.grpc_channel.clone())) => {
+            checked = timeout(HEALTH_TIMEOUT, self.transport.check_health(HealthCheck::Writes)) => {
                 matches!(checked, Ok(Ok(true)))
             }
         }
@@ -264,11 +272,6 @@ impl ConnectionManager {
         Some(ConnectionManager::new(Arc::new(dialer), Arc::clone(&self.observed)))
     }
 
-    /// Whether the calls are those of a gateway, and so do not depend on each other.
-    pub(crate) fn is_of_gateway(&self) -> bool {
-        self.dialer.in_process.is_some() || self.dialer.intake.get().is_some()
-    }
-
     /// Records that several callers use the connections of this manager and its siblings.
     pub(crate) fn share_among_callers(&self) {
         self.has_several_callers.store(true, Ordering::Relaxed);
@@ -340,7 +343,10 @@ impl ConnectionManager {
         if let Some(failure) = self.state.lock().wrong_addresses.remove(&address) {
             return Err(failure);
         }
-        Ok(Arc::new(Connection::new(self.dialer.dial(address).await?, address, &self.dialer)))
+        Ok(Arc::new(match &self.dialer.in_process {
+            Some(server) => Connection::new(Arc::clone(server), address),
+            None => Connection::over_network(self.dialer.dial(address).await?, address, &self.dialer),
+        }))
     }
 
     /// Returns the error of a call that timed out before it was sent: without a connection, that of the last failed

@@ -14,7 +14,7 @@ use tonic::Status;
 
 use self::observed_state::ObservedState;
 use self::request_ids::RequestIds;
-use crate::connection::authorized_channel::AuthorizedChannel;
+use crate::connection::authorized_transport::AuthorizedTransport;
 use crate::connection::connection_pool::ConnectionPool;
 use crate::connection::{Connection, ConnectionManager};
 use crate::credentials::Credentials;
@@ -58,6 +58,8 @@ pub(crate) struct Core {
     pub(crate) outstanding_max: usize,
     pub(crate) idempotent_writes: bool,
     pub(crate) fail_fast: bool,
+    /// Whether no call may fail or wait because of another: see [`crate::Builder::independent_calls`].
+    pub(crate) has_independent_calls: bool,
     pub(crate) cache_start: StartRules,
 }
 
@@ -105,13 +107,11 @@ impl Core {
         self.channel_connections.first()
     }
 
-    pub(crate) fn is_gateway(&self) -> bool {
-        self.call_connections().is_of_gateway()
-    }
-
     pub(crate) fn new_channels(&self) -> ClientChannels {
         let (local_reads, keep_alives) = (OnceLock::new(), OnceLock::new());
-        ClientChannels { reads: self.new_channel(), local_reads, keep_alives, writes: self.new_channel().for_writes() }
+        let reads = self.new_channel();
+        let writes = if self.has_independent_calls { self.new_channel().unordered() } else { self.new_channel() };
+        ClientChannels { reads, local_reads, keep_alives, writes }
     }
 
     pub(crate) fn new_channel(&self) -> Channel {
@@ -121,7 +121,7 @@ impl Core {
             with_unrepeatable_writes: normal.max(self.request_timeout),
             with_repeated_large_write: self.large_write_stall_timeout(),
         };
-        self.lease_channel(None, self.outstanding_max, stall_timeout)
+        Channel::new(self, None, self.outstanding_max, stall_timeout)
     }
 
     /// Creates the Channel of a session. `interval` is the time between its keep-alive requests.
@@ -135,23 +135,12 @@ impl Core {
         let normal = self.stall_timeout.min(interval);
         let with_repeated_large_write = self.large_write_stall_timeout().min(interval);
         let stall_timeout = StallTimeout { normal, with_unrepeatable_writes: normal, with_repeated_large_write };
-        self.lease_channel(Some(attachment), outstanding_max, stall_timeout)
+        Channel::new(self, Some(attachment), outstanding_max, stall_timeout)
     }
 
     /// The stall timeout of a large write that is sent again.
     pub(crate) fn large_write_stall_timeout(&self) -> Duration {
         LARGE_WRITE_PATIENCE * self.stall_timeout
-    }
-
-    fn lease_channel(
-        &self,
-        attachment: Option<Attachment>,
-        outstanding_max: usize,
-        stall_timeout: StallTimeout,
-    ) -> Channel {
-        let (connections, observed) = (self.channel_connections.lease(), Arc::clone(&self.observed));
-        let credentials = self.credentials.clone();
-        Channel::new(connections, observed, credentials, attachment, outstanding_max, self.fail_fast, stall_timeout)
     }
 
     /// Returns the deadline of a call. Without a `timeout`, the client's request timeout applies.
@@ -183,12 +172,12 @@ impl Core {
         })
     }
 
-    /// Returns the connection for calls with the present token. Waits for the token file until the deadline.
+    /// Returns the transport for calls with the present token. Waits for the token file until the deadline.
     pub(crate) async fn authorize(
         &self,
         deadline: Instant,
         connection: &Connection,
-    ) -> Result<AuthorizedChannel, Error> {
+    ) -> Result<AuthorizedTransport, Error> {
         let authorizing = timeout_at(deadline, connection.authorize(&self.credentials));
         authorizing.await.unwrap_or_else(|_| Err(Error::new(Reason::Timeout, TOKEN_NOT_READ).of_unapplied_write()))
     }
@@ -199,14 +188,14 @@ impl Core {
         &self,
         deadline: Instant,
         connection: &Connection,
-        call: impl Fn(AuthorizedChannel) -> C,
+        call: impl Fn(AuthorizedTransport) -> C,
     ) -> Result<T, Error>
     where
         C: Future<Output = Result<T, Error>>,
     {
-        let channel = self.authorize(deadline, connection).await?;
-        let token = channel.token().cloned();
-        let error = match call(channel).await {
+        let transport = self.authorize(deadline, connection).await?;
+        let token = transport.token().cloned();
+        let error = match call(transport).await {
             Ok(reply) => return Ok(reply),
             Err(error) => error,
         };
@@ -222,7 +211,7 @@ impl Core {
     pub(crate) async fn start_download<T, C>(
         &self,
         deadline: Instant,
-        start: impl Fn(AuthorizedChannel) -> C,
+        start: impl Fn(AuthorizedTransport) -> C,
     ) -> Result<(Arc<Connection>, T), Error>
     where
         C: Future<Output = Result<T, Status>>,
@@ -230,7 +219,7 @@ impl Core {
         let mut may_repeat = true;
         loop {
             let connection = self.connection(deadline).await?;
-            let call = |channel| self.await_reply(deadline, &connection, start(channel));
+            let call = |transport| self.await_reply(deadline, &connection, start(transport));
             match self.call_with_token(deadline, &connection, call).await {
                 Err(error) if may_repeat && error.reason() == Reason::ConnectionLost => may_repeat = false,
                 outcome => return Ok((connection, outcome?)),

@@ -3,6 +3,7 @@
 mod calls;
 mod chroots;
 mod connecting;
+mod in_process;
 mod sessions;
 mod slow_links;
 mod tenants;

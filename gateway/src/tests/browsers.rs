@@ -9,7 +9,7 @@ use super::*;
 const PAGE_ORIGIN: &str = "https://app.example";
 
 fn gateway_with_cors(fake: &FakeServer) -> Router {
-    router(fake.client(), Config { cors_origins: vec![PAGE_ORIGIN.to_owned()], ..Config::default() })
+    router(fake.builder(), Config { cors_origins: vec![PAGE_ORIGIN.to_owned()], ..Config::default() })
 }
 
 /// Headers of this API, and those that libraries of pages add.
@@ -49,7 +49,7 @@ async fn allowed_pages_can_read_all_headers_of_the_api() {
         subscribers: quorate_net::subscribers::Subscribers::new(0, None),
         ..Config::default()
     };
-    let gateway = router(znode_server().client(), config);
+    let gateway = router(znode_server().builder(), config);
     for (method, uri, status, expected) in [
         ("GET", "/v1/znodes/a", 200, "etag"),
         ("PATCH", "/v1/znodes/a", 405, "allow"),
@@ -145,7 +145,7 @@ async fn raw_data_short_responses_and_watches_are_not_compressed() {
     });
     let polled = get_gzip(&gateway(&fake), "/v1/watch?path=/a&wait=1ms", "*/*").await;
     assert_eq!((polled.status, polled.header("content-encoding")), (StatusCode::OK, ""));
-    let off = router(server_with_data(5_000).client(), Config { compression: false, ..Config::default() });
+    let off = router(server_with_data(5_000).builder(), Config { compression: false, ..Config::default() });
     assert_eq!(get_gzip(&off, "/v1/znodes/a", "application/vnd.quorate+json").await.header("content-encoding"), "");
 }
 

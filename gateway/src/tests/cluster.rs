@@ -213,7 +213,7 @@ async fn incomplete_restore_is_not_applied() {
 #[tokio::test(start_paused = true)]
 async fn unread_snapshot_is_dropped_when_its_permit_is_needed() {
     let config = Config { flow: impatient_flow(), open_streams_max: 1, ..Config::default() };
-    let gateway = router(znode_server().client(), config);
+    let gateway = router(znode_server().builder(), config);
     let uri = "/v1/cluster/snapshot";
     let response = gateway.clone().oneshot(request("GET", uri).body(Body::empty()).unwrap()).await.unwrap();
     assert_eq!(get(&gateway, uri).await.status_and_code(), (429, "THROTTLED".to_owned()));

@@ -26,7 +26,7 @@ impl TestGateway {
         detect_vanished_hosts(&listener, config.flow.read_timeout());
         let address = listener.local_addr().unwrap();
         let shutdown = config.shutdown.clone();
-        let router = router(fake.client(), config.clone());
+        let router = router(fake.builder(), config.clone());
         let task = tokio::spawn(async move { crate::serve(listener, router, &config).await });
         TestGateway { address, shutdown, task }
     }

@@ -178,7 +178,7 @@ async fn lost_history_is_410_for_from_and_reset_for_last_event_id() {
 #[tokio::test]
 async fn event_source_gets_empty_stream_when_throttled() {
     let config = Config { subscribers: quorate_net::subscribers::Subscribers::new(1, None), ..Config::default() };
-    let gateway = router(server().client(), config);
+    let gateway = router(server().builder(), config);
     let reader = Reader::open(&gateway, request("GET", "/v1/watch?path=/a")).await;
     let reconnect = || request("GET", "/v1/watch?path=/a").header("last-event-id", "0x11.2");
     for sent in [request("GET", "/v1/watch?path=/a"), reconnect()] {
@@ -250,7 +250,7 @@ async fn canceled_watch_ends_stream() {
 #[tokio::test]
 async fn idle_stream_sends_keep_alive() {
     let config = Config { keep_alive: Duration::from_millis(10), ..Config::default() };
-    let gateway = router(FakeServer::with_watch_items(|_| vec![created(0x10)]).client(), config);
+    let gateway = router(FakeServer::with_watch_items(|_| vec![created(0x10)]).builder(), config);
     let mut reader = Reader::open(&gateway, request("GET", "/v1/watch?path=/a")).await;
     while reader.text.matches(": keep-alive\n\n").count() < 2 {
         assert!(reader.read().await);
@@ -262,7 +262,7 @@ async fn idle_stream_sends_keep_alive() {
 async fn shutdown_ends_event_stream() {
     let config = Config::default();
     let shutdown = config.shutdown.clone();
-    let gateway = router(server().client(), config);
+    let gateway = router(server().builder(), config);
     let mut reader = Reader::open(&gateway, request("GET", "/v1/watch?path=/a")).await;
     reader.next(2).await;
     shutdown.cancel();
@@ -281,7 +281,7 @@ async fn unread_streams_end_for_a_refused_one_without_affecting_others() {
     let subscribers = quorate_net::subscribers::Subscribers::new(3, None);
     let keep_alive = Duration::from_millis(100);
     let config = Config { flow: impatient_flow(), subscribers, keep_alive, ..Config::default() };
-    let gateway = router(fake.client(), config);
+    let gateway = router(fake.builder(), config);
     let mut active = Reader::open(&gateway, request("GET", "/v1/watch?path=/a")).await;
     let mut never_read = Reader::open(&gateway, request("GET", "/v1/watch?path=/b")).await;
     let mut read_once = Reader::open(&gateway, request("GET", "/v1/watch?path=/c")).await;
@@ -308,7 +308,7 @@ async fn unread_streams_end_for_a_refused_one_without_affecting_others() {
 #[tokio::test]
 async fn open_streams_are_limited_and_counted() {
     let config = Config { subscribers: quorate_net::subscribers::Subscribers::new(1, None), ..Config::default() };
-    let router = crate::router_for_each_thread(server().client(), config, |metrics| metrics);
+    let router = crate::router_for_each_thread(server().builder(), config, |metrics| metrics);
     let (gateway, of_other_thread) = (router(), router());
     let reader = Reader::open(&of_other_thread, request("GET", "/v1/watch?path=/a")).await;
     assert_eq!(get(&gateway, "/v1/watch?path=/a").await.status_and_code(), (429, "THROTTLED".to_owned()));
@@ -371,7 +371,7 @@ async fn long_poll_times_out() {
         started.chain(sent.send_initial.then(|| synced(0x12))).collect()
     });
     let config = Config { keep_alive: Duration::from_millis(10), ..Config::default() };
-    let gateway = router(fake.client(), config);
+    let gateway = router(fake.builder(), config);
     let waited = get(&gateway, "/v1/watch?path=/a&wait=50ms").await;
     assert_eq!(waited.json(), json!({"events": [], "next": "0x10"}));
     let mut waiting = Reader::open(&gateway, request("GET", "/v1/watch?path=/a&wait=1m")).await;
@@ -393,7 +393,7 @@ async fn long_poll_times_out() {
 async fn shutdown_ends_long_poll() {
     let config = Config::default();
     let shutdown = config.shutdown.clone();
-    let gateway = router(FakeServer::with_watch_items(|_| vec![created(0x10)]).client(), config);
+    let gateway = router(FakeServer::with_watch_items(|_| vec![created(0x10)]).builder(), config);
     let mut reader = Reader::open(&gateway, request("GET", "/v1/watch?path=/a&wait=1m")).await;
     assert!(reader.read().await);
     shutdown.cancel();

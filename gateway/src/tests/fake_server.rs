@@ -156,7 +156,7 @@ impl FakeServer {
     }
 
     /// Returns a client that is connected only to this server.
-    pub(super) fn client(&self) -> Client {
+    pub(super) fn builder(&self) -> quorate_client::Builder {
         let (connections, incoming) = mpsc::unbounded_channel::<DuplexStream>();
         let fake = self.clone();
         let incoming = UnboundedReceiverStream::new(incoming).map(Ok::<_, std::io::Error>);
@@ -181,7 +181,6 @@ impl FakeServer {
             })
             .connect_timeout(Duration::from_secs(1))
             .idempotent_writes(false)
-            .build()
     }
 }
 

@@ -43,7 +43,7 @@ async fn open(gateway: &Router, request: Builder) -> Body {
 #[tokio::test(start_paused = true)]
 async fn many_fast_reads_take_turns() {
     let data = data();
-    let gateway = router(znode_server_with(data.clone()).client(), tight());
+    let gateway = router(znode_server_with(data.clone()).builder(), tight());
     // One after the other, because the fake server would put all replies into one message.
     let read = async |index| {
         sleep(Duration::from_millis(index)).await;
@@ -57,7 +57,7 @@ async fn many_fast_reads_take_turns() {
 #[tokio::test(start_paused = true)]
 async fn only_large_reads_wait_for_a_stalled_reader() {
     let exposition = Some(crate::Exposition::new(|| std::future::ready(Ok("x".repeat(BYTES)))));
-    let gateway = router(znode_server_with(data()).client(), Config { exposition, ..tight() });
+    let gateway = router(znode_server_with(data()).builder(), Config { exposition, ..tight() });
     let stalled = open(&gateway, znode("GET")).await;
     assert_eq!(http_body::Body::size_hint(&stalled).exact(), Some(BYTES as u64));
     let written = send(&gateway, znode("PUT").header("prefer", "return=representation"), data()).await;
@@ -77,14 +77,14 @@ async fn multi_read_is_refused_if_it_gets_no_room_in_time() {
     let config = tight();
     let _room = config.flow.open(None, |_| {}).charge(Direction::Leaving, BYTES);
     let multi = r#"{"operations":[{"op":"get","path":"/a"}]}"#;
-    let refused = send(&router(fake.client(), config), request("POST", "/v1/multi"), multi).await;
+    let refused = send(&router(fake.builder(), config), request("POST", "/v1/multi"), multi).await;
     assert_eq!(refused.status_and_code(), (429, "THROTTLED".to_owned()));
 }
 
 #[tokio::test(start_paused = true)]
 async fn tenant_does_not_wait_for_the_readers_of_another() {
     let fake = znode_server_with(data()).requiring_tokens();
-    let gateway = router(fake.client(), Config { passes_tokens: true, ..tight() });
+    let gateway = router(fake.builder(), Config { passes_tokens: true, ..tight() });
     let read = |tenant| znode("GET").header("authorization", "Bearer alice").header("quorate-tenant", tenant);
     let _stalled = open(&gateway, read("shop")).await;
     assert!(timeout(SECOND, send(&gateway, read("shop"), "")).await.is_err());
@@ -94,7 +94,7 @@ async fn tenant_does_not_wait_for_the_readers_of_another() {
 #[tokio::test(start_paused = true)]
 async fn thin_upload_waits_for_a_stalled_one_and_finishes() {
     let fake = znode_server();
-    let gateway = router(fake.client(), tight());
+    let gateway = router(fake.builder(), tight());
     let put = |body| send(&gateway, znode("PUT").header("content-length", BYTES), body);
     let mut stalled = pin!(put(Body::from_stream(stream::pending::<Result<Bytes, Infallible>>())));
     assert!(timeout(SECOND, &mut stalled).await.is_err());
@@ -121,7 +121,7 @@ async fn read_events(config: Config, values: Vec<Bytes>) -> (FakeServer, Body) {
         let created = v1::WatchCreated { zxid: 1, ..Default::default() };
         vec![Item::Created(created), Item::Events(v1::WatchEvents { events: events.collect() })]
     });
-    let mut body = open(&router(fake.client(), config), request("GET", "/v1/watch?path=/a&data=true")).await;
+    let mut body = open(&router(fake.builder(), config), request("GET", "/v1/watch?path=/a&data=true")).await;
     while missing_bytes > 0 {
         let frame = timeout(SECOND, body.frame()).await.unwrap().unwrap().unwrap();
         missing_bytes = missing_bytes.saturating_sub(frame.into_data().unwrap().len());
@@ -150,7 +150,7 @@ async fn only_the_first_reader_of_a_value_needs_room_for_it() {
         Reply::Get(v1::GetResponse { data: Some(get.path.repeat(BYTES / 2).into()), stat: Some(STAT), header: None })
     });
     let flow = Flow::with_size(2 * BYTES, Config::DEAD_AFTER);
-    let gateway = router(fake.client(), Config { flow, ..Config::default() });
+    let gateway = router(fake.builder(), Config { flow, ..Config::default() });
     let mut bodies = Vec::new();
     for path in ["/v1/znodes/a", "/v1/znodes/a", "/v1/znodes/a", "/v1/znodes/b"] {
         bodies.push(timeout(SECOND, open(&gateway, request("GET", path))).await.unwrap());

@@ -10,7 +10,7 @@ use http_body_util::StreamBody;
 use super::*;
 
 fn gateway_with(config: Config) -> Router {
-    router(znode_server().client(), config)
+    router(znode_server().builder(), config)
 }
 
 /// Returns a body that arrives in these pieces.
@@ -96,7 +96,7 @@ async fn caller_gets_half_of_the_free_requests() {
     // All callers with passwords count as one.
     for credentials in [["Bearer alice"; 3], ["Basic YTo=", "Basic Yjo=", "Basic Yzo="]] {
         let config = Config { requests_max: 4, passes_tokens: true, passes_passwords: true, ..Config::default() };
-        let gateway = router(znode_server().requiring_tokens().client(), config);
+        let gateway = router(znode_server().requiring_tokens().builder(), config);
         for stalled in &credentials[..2] {
             let (gateway, put) = (gateway.clone(), request_of(stalled, "PUT"));
             let body = StreamBody::new(stream::pending::<Result<Frame<Bytes>, Infallible>>().boxed());
@@ -117,7 +117,7 @@ async fn rate_limit_of_a_tenant_is_reported_at_once() {
         Reply::Error(v1::Error { reason, name, retry_after_ms: Some(1_200), ..Default::default() })
     });
     let fake = fake.requiring_tokens();
-    let gateway = router(fake.client(), Config { passes_tokens: true, ..Config::default() });
+    let gateway = router(fake.builder(), Config { passes_tokens: true, ..Config::default() });
     for uri in ["/v1/znodes/a", "/v1/tenants/busy"] {
         let refused = send(&gateway, request("GET", uri).header("authorization", "Bearer alice"), "").await;
         assert_eq!((refused.status_and_code(), refused.header("retry-after")), ((429, "THROTTLED".to_owned()), "2"));
@@ -132,7 +132,7 @@ async fn throttled_request_has_the_delay_of_the_server() {
         let reason = v1::ErrorReason::Throttled.into();
         Reply::Error(v1::Error { reason, retry_after_ms: Some(1_200), ..Default::default() })
     });
-    let gateway = router(fake.client(), Config { request_timeout: Duration::from_secs(1), ..Config::default() });
+    let gateway = router(fake.builder(), Config { request_timeout: Duration::from_secs(1), ..Config::default() });
     let refused = get(&gateway, "/v1/znodes/a").await;
     assert_eq!((refused.status_and_code(), refused.header("retry-after")), ((429, "THROTTLED".to_owned()), "2"));
     assert_eq!(refused.json()["retry_after_ms"], 1_200);

@@ -44,7 +44,7 @@ async fn exposition_replaces_gateway_metrics() {
     let text = String::from_utf8(response.body.to_vec()).unwrap();
     assert!(text.contains("quorate_gateway_requests_total{resource=\"znodes\",status=\"2xx\"} 1\n"), "{text}");
     let exposition = Some(Exposition::new(async || Ok("all_1 1\n# EOF\n".to_owned())));
-    let server = router(znode_server().client(), Config { exposition, ..Config::default() });
+    let server = router(znode_server().builder(), Config { exposition, ..Config::default() });
     assert_eq!(get(&server, "/metrics").await.body, "all_1 1\n# EOF\n");
 }
 
@@ -77,7 +77,7 @@ async fn openapi_document_is_served() {
 #[tokio::test]
 async fn additional_routes_pass_the_middleware() {
     let others = Router::new().route("/admin/ping", axum::routing::get(async || "pong"));
-    let gateway = router_for_each_thread(znode_server().client(), Config::default(), |_| others)();
+    let gateway = router_for_each_thread(znode_server().builder(), Config::default(), |_| others)();
     let response = get(&gateway, "/admin/ping").await;
     assert_eq!(response.body, "pong");
     assert!(!response.header("x-request-id").is_empty());
@@ -89,7 +89,7 @@ async fn additional_routes_pass_the_middleware() {
 #[tokio::test]
 async fn root_leads_browsers_to_the_console_or_the_docs() {
     for (has_console, target, status) in [(true, "console/", 200), (false, "docs", 404)] {
-        let gateway = router(znode_server().client(), Config { has_console, ..Config::default() });
+        let gateway = router(znode_server().builder(), Config { has_console, ..Config::default() });
         let page = send(&gateway, request("GET", "/").header("accept", "text/html,*/*;q=0.8"), "").await;
         assert_eq!((page.status, page.header("location")), (StatusCode::FOUND, target));
         assert_eq!(get(&gateway, "/console/main.js").await.status, status);
@@ -116,7 +116,7 @@ async fn console_has_a_policy_and_its_files_are_revalidated() {
 #[tokio::test]
 async fn grpc_call_learns_the_right_port() {
     let config = Config { grpc_port: Some(7281), ..Config::default() };
-    let gateway = router(znode_server().client(), config);
+    let gateway = router(znode_server().builder(), config);
     // Other requests with this `Host` are rejected. The client ends the body only after the response.
     let call = request("POST", "/quorate.v1.SessionService/Channel").header("host", "db.example");
     let body = Body::from_stream(futures_util::stream::pending::<Result<Bytes, std::io::Error>>());

@@ -104,7 +104,7 @@ async fn every_server_error_has_a_status() {
         let (message, retry_after_ms) = (reason.as_str_name().to_owned(), is_retried.then_some(2_000));
         let error = v1::Error { reason: number, message, retry_after_ms, ..Default::default() };
         let fake = FakeServer::with_replies(move |_| v1::channel_reply::Result::Error(error.clone()));
-        let gateway = router(fake.client(), Config { request_timeout, ..Config::default() });
+        let gateway = router(fake.builder(), Config { request_timeout, ..Config::default() });
         let response = get(&gateway, "/v1/znodes/a").await;
         check_problem(&response, "/v1/znodes/a");
         let document = response.json();
@@ -116,12 +116,11 @@ async fn every_server_error_has_a_status() {
 
 #[tokio::test]
 async fn unreachable_servers_are_a_problem() {
-    let client = quorate_client::Client::builder()
-        .connector(|_| async { Err::<tokio::io::DuplexStream, _>(std::io::Error::other("connection refused")) })
-        .build();
+    let servers = quorate_client::Client::builder()
+        .connector(|_| async { Err::<tokio::io::DuplexStream, _>(std::io::Error::other("connection refused")) });
     let config = Config { request_timeout: Duration::from_millis(50), ..Config::default() };
     let config = Config { ready_timeout: Duration::from_millis(50), ..config };
-    let gateway = router(client, config);
+    let gateway = router(servers, config);
     for uri in ["/v1/znodes/a", "/v1/watch?path=/a", "/readyz"] {
         let response = get(&gateway, uri).await;
         check_problem(&response, uri);

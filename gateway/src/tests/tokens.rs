@@ -9,7 +9,7 @@ use crate::caller::clients::CLIENTS_MAX;
 
 /// Creates a gateway that passes tokens on to the server, which requires them.
 fn gateway_with_tokens(fake: &FakeServer) -> Router {
-    router(fake.client(), Config { passes_tokens: true, ..Config::default() })
+    router(fake.builder(), Config { passes_tokens: true, ..Config::default() })
 }
 
 fn request_of(token: &str, uri: &str) -> Builder {
@@ -106,7 +106,7 @@ async fn challenge_names_the_missing_token() {
 #[tokio::test]
 async fn refused_password_is_no_invalid_token() {
     let fake = znode_server().requiring_tokens();
-    let gateway = router(fake.client(), Config { passes_tokens: true, passes_passwords: true, ..Config::default() });
+    let gateway = router(fake.builder(), Config { passes_tokens: true, passes_passwords: true, ..Config::default() });
     let refused = send(&gateway, request("GET", "/v1/znodes/a").header("authorization", "Basic YTpi"), "").await;
     assert_eq!((refused.status.as_u16(), refused.header("www-authenticate")), (401, r#"Bearer realm="quorate""#));
 }
@@ -220,7 +220,7 @@ async fn whoami_describes_the_token() {
 #[tokio::test]
 async fn passwords_reach_the_servers() {
     let fake = znode_server();
-    let gateway = router(fake.client(), Config { passes_passwords: true, ..Config::default() });
+    let gateway = router(fake.builder(), Config { passes_passwords: true, ..Config::default() });
     for (authorization, cache_control) in
         [("Basic YTpi", "private, no-cache"), ("Basic x", "no-cache"), ("Bearer alice", "no-cache")]
     {

@@ -108,7 +108,7 @@ async fn interrupted_tree_stream_breaks_body() {
 #[tokio::test(start_paused = true)]
 async fn unread_tree_stream_is_dropped_when_its_permit_is_needed() {
     let config = Config { flow: impatient_flow(), open_streams_max: 1, ..Config::default() };
-    let gateway = router(znode_server().client(), config);
+    let gateway = router(znode_server().builder(), config);
     let endless = || request("GET", "/v1/tree/endless").body(Body::empty()).unwrap();
     let response = gateway.clone().oneshot(endless()).await.unwrap();
     let mut body = response.into_body();

@@ -23,6 +23,7 @@ use std::time::Duration;
 
 use prometheus_client::registry::Registry;
 use quorate_auth::Authenticator;
+use quorate_grpc::LocalTransport;
 use quorate_net::connections::descriptors::{Descriptors, raise_limit};
 use quorate_net::subscribers::Subscribers;
 use quorate_net::threads::ApiThreads;
@@ -40,7 +41,6 @@ use tokio_util::sync::CancellationToken;
 pub use self::credentials::Credentials;
 pub use self::disk_limits::VolumeError;
 pub use self::error::{Failure, StartError};
-pub use self::grpc::LocalConnector;
 use self::ports::ClientPorts;
 use self::tasks::Tasks;
 use crate::config::{Config, set_aside_command};
@@ -179,9 +179,9 @@ impl Server {
         &self.threads
     }
 
-    /// Returns a connector to the gRPC API for clients in this process, without a socket.
-    pub fn local(&self) -> LocalConnector {
-        LocalConnector { api: self.grpc.api.clone(), tasks: self.tasks.clone() }
+    /// Returns the transport to the gRPC API for clients in this process.
+    pub fn local_transport(&self) -> LocalTransport {
+        LocalTransport::new(self.grpc.api.clone())
     }
 
     /// Connects a client in this process to the ZooKeeper API, without a socket. For fuzzers.

@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::future::Future;
 use std::net::SocketAddr;
 use std::pin::Pin;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Instant;
 
 use futures_util::future::BoxFuture;
@@ -20,12 +20,11 @@ use quorate_net::connections::protocol_sniffer::{HttpVersion, ProtocolSniffer};
 use quorate_net::connections::request_body::RequestBody;
 use quorate_net::flow::TRANSFER_BYTES;
 use quorate_net::subscribers::Subscribers;
-use quorate_net::threads::{self, THREADS_MAX};
 use quorate_net::tls::{Acceptor, accept_if_required, subject};
 use quorate_runtime::handles::Handles;
 use quorate_storage::{RealDisk, SnapshotDir};
 use quorate_types::{Caller, Identity};
-use tokio::io::{AsyncRead, AsyncWrite, DuplexStream};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_util::sync::CancellationToken;
 use tonic::body::Body;
@@ -35,13 +34,11 @@ use super::credentials::{Authentication, CallAuthenticator};
 use super::drain_on_drop::DrainOnDrop;
 use super::link::Network;
 use super::lock::OpenedSessions;
+use super::network_call;
 use super::reflection::Reflection;
-use super::route::{IncomingBody, Router};
+use super::route::Router;
 use super::snapshot::SnapshotFiles;
-use super::stream_task::{self, Executor};
-
-/// The metadata by which a separate gateway says that it reads a response at the pace of its own client.
-pub(super) static RELAYED: http::HeaderName = http::HeaderName::from_static("quorate-relayed");
+use super::stream_task::Executor;
 
 /// The gRPC API of a server. Clones share their state.
 #[derive(Clone)]
@@ -91,18 +88,6 @@ impl Api {
         Api { subscribers, ..self }
     }
 
-    /// Returns a function that serves calls from this process without HTTP/2. The task that reads a response does the work
-    /// of the call, so nothing is buffered on the way.
-    pub fn local_calls(&self) -> impl Fn(http::Request<Body>) -> BoxFuture<'static, http::Response<Body>> + use<> {
-        let api = self.clone();
-        let routers = vec![OnceLock::new(); 1 + THREADS_MAX];
-        move |request| {
-            let new = || api.router(Connection::new(None, &CancellationToken::new()), Vec::new());
-            let router = Arc::clone(routers[threads::current()].get_or_init(new));
-            Box::pin(async move { router.call(request.map(IncomingBody::Boxed)).await })
-        }
-    }
-
     /// Ends the calls that wait for locks, and closes the sessions that they have opened. Call it before the driver stops.
     pub async fn end_waits(&self) {
         self.opened_sessions.close_all().await;
@@ -122,20 +107,11 @@ impl Api {
             if let Some(io) = accept_if_required(tls, stream, &shutdown).await {
                 let (client, identities) = (connection.peer(), subject::identities(&io));
                 let io = Probed::new(io, connection.prober().clone());
-                log_failure(client, api.serve(io, connection, identities, shutdown).await);
+                if let Err(error) = api.serve(io, connection, identities, shutdown).await {
+                    tracing::debug!(%error, ?client, "connection failed");
+                }
             }
         })
-    }
-
-    /// Serves a client in this process.
-    pub fn serve_local(
-        &self,
-        io: DuplexStream,
-        connection: Connection,
-        shutdown: CancellationToken,
-    ) -> BoxFuture<'static, ()> {
-        let api = self.clone();
-        Box::pin(async move { log_failure(None, api.serve(io, connection, Vec::new(), shutdown).await) })
     }
 
     /// Serves one connection until it ends or is closed. Once `shutdown` is cancelled, pending calls may take up to
@@ -240,9 +216,8 @@ impl Api {
             Arc::new(CallAuthenticator::new(Arc::clone(authentication), connection.peer(), Arc::clone(&caller)))
         });
         let stream_window_bytes = self.config.stream_window_bytes as usize;
-        let network = connection.peer().map(|_| {
-            Arc::new(Network { flow: self.handles.flow.clone(), connection: connection.clone(), stream_window_bytes })
-        });
+        let network =
+            Arc::new(Network { flow: self.handles.flow.clone(), connection: connection.clone(), stream_window_bytes });
         Arc::new(Router {
             handles: Arc::clone(&self.handles),
             config: Arc::clone(&self.config),
@@ -268,13 +243,7 @@ impl Api {
     }
 }
 
-fn log_failure(client: Option<SocketAddr>, served: hyper::Result<()>) {
-    if let Err(error) = served {
-        tracing::debug!(%error, ?client, "connection failed");
-    }
-}
-
-/// Returns the name of the API in the audit log. Connections without a peer address come from the HTTP API in the same
+/// Returns the name of the API in the audit log. Calls without a peer address come from the HTTP API in the same
 /// process.
 pub(super) fn api_name(peer: Option<SocketAddr>) -> &'static str {
     if peer.is_some() { "grpc" } else { "http" }
@@ -340,11 +309,6 @@ impl hyper::service::Service<http::Request<Incoming>> for Service {
     fn call(&self, request: http::Request<Incoming>) -> Self::Future {
         let router = Arc::clone(&self.router);
         let request = RequestBody::wrap(request).map(DrainOnDrop::new);
-        Box::pin(async move {
-            if request.headers().contains_key(&RELAYED) {
-                stream_task::relay(&router.connection, request.uri().path());
-            }
-            Ok(router.serve(request).await)
-        })
+        Box::pin(async move { Ok(network_call::serve(&router, request).await) })
     }
 }

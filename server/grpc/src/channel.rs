@@ -28,7 +28,9 @@ use super::codec::LIST_ELEMENTS_MAX;
 use super::convert::{self, ParsedRequest, Refusal, ReplyContext};
 use super::error::{self, Idempotency};
 use super::exchange::{Flow, StreamHandler};
+use super::link::Link;
 use super::options::{self, Call};
+use super::responses::Outbound;
 use super::seat::Purpose;
 use super::watch_tracker::WatchTracker;
 use super::{keep_alive, session};
@@ -353,6 +355,10 @@ impl StreamHandler for Channel {
     fn unanswered(&self) -> Range<u64> {
         let kept = if let AttachState::Attaching(operations) = &self.attach_state { operations.len() } else { 0 };
         self.pending.front().map_or(self.next_tag, |(tag, _)| tag.0)..self.next_tag + kept as u64
+    }
+
+    fn prepare(response: v1::ChannelResponse, link: &mut Link) -> Outbound {
+        link.prepare(response)
     }
 
     fn next_response(&mut self, header: impl FnOnce() -> v1::ReplyHeader) -> Option<v1::ChannelResponse> {

@@ -4,38 +4,39 @@ use std::sync::Arc;
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
-use http::Response;
 use quorate_auth::{ConsoleClient, Endpoints, Provider};
+use quorate_proto::rpc::ClusterMethod;
 use quorate_proto::v1;
 use quorate_runtime::audit::AuditLog;
 use quorate_tree::check_scope;
 use quorate_types::{Code, Error, Identity, LocalOp, Op, Perms, Reply, Restore, ServerId, Status, Update, Zxid};
-use tonic::body::Body;
 
 use super::config::Config;
 use super::convert::{self, ParsedRequest, Refusal, ReplyContext, response};
 use super::error;
+use super::incoming_call::IncomingCall;
 use super::options::Call;
-use super::route::{self, IncomingCall, Router};
+use super::responses::Answer;
+use super::route::{self, Router};
 
-/// Returns `None` for an unknown method.
-pub(super) async fn serve(method: &str, call: IncomingCall<'_>) -> Option<Response<Body>> {
+pub(super) async fn serve(method: ClusterMethod, call: IncomingCall<'_>) -> Answer {
     match method {
-        "Status" => Some(status(call).await),
-        "Members" => Some(members(call).await),
-        "Reconfigure" => Some(call.request(convert::reconfigure, convert::reconfigure_response).await),
-        "TransferLeadership" => Some(call.request(convert::transfer_leadership, convert::transfer_response).await),
-        "WhoAmI" => Some(who_am_i(call).await),
-        "ListProviders" => Some(list_providers(call).await),
-        "Digest" => Some(call.request(status_request::<v1::DigestRequest>, digest_response).await),
-        "Snapshot" => Some(snapshot(call).await),
-        "ReportBackup" => Some(report_backup(call).await),
-        "Restore" => Some(restore(call).await),
-        _ => None,
+        ClusterMethod::Status => status(call).await,
+        ClusterMethod::Members => members(call).await,
+        ClusterMethod::Reconfigure => call.request(convert::reconfigure, convert::reconfigure_response).await,
+        ClusterMethod::TransferLeadership => {
+            call.request(convert::transfer_leadership, convert::transfer_response).await
+        }
+        ClusterMethod::WhoAmI => who_am_i(call).await,
+        ClusterMethod::ListProviders => list_providers(call).await,
+        ClusterMethod::Digest => call.request(status_request::<v1::DigestRequest>, digest_response).await,
+        ClusterMethod::Snapshot => snapshot(call).await,
+        ClusterMethod::ReportBackup => report_backup(call).await,
+        ClusterMethod::Restore => restore(call).await,
     }
 }
 
-async fn status(incoming: IncomingCall<'_>) -> Response<Body> {
+async fn status(incoming: IncomingCall<'_>) -> Answer {
     let router = incoming.router;
     let handler =
         async move |call: Call, v1::StatusRequest {}: v1::StatusRequest| Ok(read_status(router, &call).await?.0);
@@ -63,7 +64,7 @@ pub(super) async fn read_status(router: &Router, call: &Call) -> Result<(v1::Sta
     Ok((response, members.pending_version.is_some()))
 }
 
-async fn members(incoming: IncomingCall<'_>) -> Response<Body> {
+async fn members(incoming: IncomingCall<'_>) -> Answer {
     let (handles, config) = (Arc::clone(&incoming.router.handles), Arc::clone(&incoming.router.config));
     let handler = async move |call: Call, request: v1::MembersRequest| {
         let response =
@@ -74,7 +75,7 @@ async fn members(incoming: IncomingCall<'_>) -> Response<Body> {
     incoming.unary(handler).await
 }
 
-async fn who_am_i(incoming: IncomingCall<'_>) -> Response<Body> {
+async fn who_am_i(incoming: IncomingCall<'_>) -> Answer {
     let (handles, names) = (Arc::clone(&incoming.router.handles), incoming.router.auth_file().issuers());
     let handler = async move |call: Call, v1::WhoAmIRequest {}: v1::WhoAmIRequest| {
         let identity = |Identity { scheme, id }: &Identity| {
@@ -94,7 +95,7 @@ async fn who_am_i(incoming: IncomingCall<'_>) -> Response<Body> {
     incoming.unary(handler).await
 }
 
-async fn list_providers(incoming: IncomingCall<'_>) -> Response<Body> {
+async fn list_providers(incoming: IncomingCall<'_>) -> Answer {
     let providers = incoming.router.auth_file().providers();
     let handler = async move |_: Call, v1::ListProvidersRequest {}: v1::ListProvidersRequest| {
         Ok(v1::ListProvidersResponse { providers: providers.into_iter().map(provider).collect() })
@@ -125,7 +126,7 @@ fn unix_ms(time: SystemTime) -> u64 {
     time.duration_since(UNIX_EPOCH).map_or(0, |since| u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
 }
 
-async fn snapshot(incoming: IncomingCall<'_>) -> Response<Body> {
+async fn snapshot(incoming: IncomingCall<'_>) -> Answer {
     let (handles, files) = (Arc::clone(&incoming.router.handles), Arc::clone(&incoming.router.snapshots));
     let handler = async move |call: Call, request: v1::SnapshotRequest| {
         check_caller(&LocalOp::Snapshot.into(), "snapshot", &call, handles.audit.as_ref())?;
@@ -134,7 +135,7 @@ async fn snapshot(incoming: IncomingCall<'_>) -> Response<Body> {
     incoming.stream(handler).await
 }
 
-async fn report_backup(incoming: IncomingCall<'_>) -> Response<Body> {
+async fn report_backup(incoming: IncomingCall<'_>) -> Answer {
     let (handles, has_scopes) = (Arc::clone(&incoming.router.handles), incoming.router.authenticator.is_some());
     let handler = async move |call: Call, v1::ReportBackupRequest {}: v1::ReportBackupRequest| {
         check_caller(&LocalOp::Snapshot.into(), "snapshot", &call, handles.audit.as_ref())?;
@@ -152,7 +153,7 @@ async fn report_backup(incoming: IncomingCall<'_>) -> Response<Body> {
     incoming.unary(handler).await
 }
 
-async fn restore(incoming: IncomingCall<'_>) -> Response<Body> {
+async fn restore(incoming: IncomingCall<'_>) -> Answer {
     let (handles, files) = (Arc::clone(&incoming.router.handles), Arc::clone(&incoming.router.snapshots));
     let handler = async move |call: Call, requests| {
         let step = Update::Restore(Restore::Begin { backup: Zxid::ZERO });

@@ -1,17 +1,18 @@
-//! Enforces the deadline of a call: when its `grpc-timeout` has passed, the call ends with DEADLINE_EXCEEDED, even if
-//! its response has started. A status can only follow a whole message, so within a message the stream is reset instead.
+//! `Deadline`: when the timeout of a call has passed, the call ends with DEADLINE_EXCEEDED, even if its response has
+//! started. On the network, a status can only follow a whole message, so within a message the stream is reset instead.
 
-use std::future::Future;
+use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::{Buf as _, Bytes};
-use futures_util::future::{self, Either};
+use futures_util::FutureExt as _;
 use http::{HeaderMap, HeaderName, HeaderValue};
 use http_body::Frame;
-use quorate_proto::framing::PREFIX_BYTES;
+use quorate_proto::rpc::Method;
+use quorate_proto::rpc::framing::PREFIX_BYTES;
 use quorate_types::{Code, Error};
 use tokio::time::Sleep;
 use tonic::Status;
@@ -49,48 +50,70 @@ fn parse(value: &HeaderValue) -> Result<Duration, Refusal> {
 }
 
 /// Returns the effect of repeating a call whose deadline has passed.
-pub(super) fn idempotency_of(path: &str) -> Idempotency {
-    match path {
-        "/quorate.v1.ZnodeService/Create"
-        | "/quorate.v1.ZnodeService/SetData"
-        | "/quorate.v1.ZnodeService/Delete"
-        | "/quorate.v1.ZnodeService/SetAcl"
-        | "/quorate.v1.ZnodeService/Multi"
-        | "/quorate.v1.SessionService/Channel"
-        | "/quorate.v1.ClusterService/Reconfigure"
-        | "/quorate.v1.ClusterService/Restore"
-        | "/quorate.v1.TakeoverService/TakeOver"
-        | "/quorate.v1.TakeoverService/ReturnToZooKeeper"
-        | "/quorate.v1.TakeoverService/EndTakeover"
-        | "/quorate.v1.TenantService/CreateTenant"
-        | "/quorate.v1.TenantService/UpdateTenant"
-        | "/quorate.v1.TenantService/DeleteTenant"
-        | "/quorate.v1.TenantService/RevokeTokens" => Idempotency::Write,
-        "/quorate.v1.SessionService/Open"
-        | "/quorate.v1.SessionService/Close"
-        | "/quorate.v1.LockService/Acquire"
-        | "/quorate.v1.LockService/Release"
-        | "/quorate.v1.SessionService/EndSession" => Idempotency::RepeatableWrite,
-        _ => Idempotency::Read,
+fn idempotency_of(method: Method) -> Idempotency {
+    use quorate_proto::rpc::{
+        ClusterMethod as Cluster, LockMethod as Lock, MonitorMethod as Monitor, SessionMethod as Session,
+        TakeoverMethod as Takeover, TenantMethod as Tenant, WatchMethod as Watch, ZnodeMethod as Znode,
+    };
+    match method {
+        Method::Znode(Znode::Create | Znode::SetData | Znode::Delete | Znode::SetAcl | Znode::Multi)
+        | Method::Session(Session::Channel)
+        | Method::Cluster(Cluster::Reconfigure | Cluster::Restore)
+        | Method::Takeover(Takeover::TakeOver | Takeover::ReturnToZooKeeper | Takeover::EndTakeover)
+        | Method::Tenant(Tenant::CreateTenant | Tenant::UpdateTenant | Tenant::DeleteTenant | Tenant::RevokeTokens) => {
+            Idempotency::Write
+        }
+        Method::Session(Session::Open | Session::Close | Session::EndSession)
+        | Method::Lock(Lock::Acquire | Lock::Release) => Idempotency::RepeatableWrite,
+        Method::Znode(Znode::Get | Znode::Exists | Znode::ListChildren | Znode::GetAcl | Znode::MultiRead)
+        | Method::Znode(Znode::StreamTree | Znode::Search | Znode::ListChanges | Znode::Sync | Znode::GetEphemerals)
+        | Method::Znode(Znode::CheckAccess | Znode::ExplainAccess | Znode::CountDescendants | Znode::GetSize)
+        | Method::Session(Session::KeepAlive | Session::Touch | Session::ListSessions)
+        | Method::Watch(Watch::Watch | Watch::Subscribe)
+        | Method::Lock(Lock::Renew | Lock::Observe)
+        | Method::Cluster(Cluster::Status | Cluster::Members | Cluster::TransferLeadership | Cluster::WhoAmI)
+        | Method::Cluster(Cluster::ListProviders | Cluster::Digest | Cluster::Snapshot | Cluster::ReportBackup)
+        | Method::Monitor(Monitor::ListServers | Monitor::GetLoad)
+        | Method::Takeover(Takeover::GetTakeover)
+        | Method::Tenant(Tenant::GetTenant | Tenant::ListTenants) => Idempotency::Read,
     }
 }
 
-/// Runs `call` for at most `timeout`, including the body of its response.
-pub(super) async fn enforce(
-    timeout: Duration,
+pub(super) struct Deadline {
+    sleep: Pin<Box<Sleep>>,
     idempotency: Idempotency,
-    call: impl Future<Output = http::Response<Body>> + Unpin,
-) -> http::Response<Body> {
-    let sleep = Box::pin(tokio::time::sleep(timeout));
-    match future::select(call, sleep).await {
-        Either::Left((response, sleep)) => response.map(|body| {
-            if http_body::Body::is_end_stream(&body) {
-                body
-            } else {
-                Body::new(BodyWithDeadline { body: Some(body), sleep, idempotency, unsent_bytes: 0 })
-            }
-        }),
-        Either::Right(((), _)) => deadline_exceeded(idempotency).into_http(),
+}
+
+impl Deadline {
+    /// `method` is `None` for gRPC's standard services, which only read.
+    pub(super) fn new(timeout: Duration, method: Option<Method>) -> Deadline {
+        let idempotency = method.map_or(Idempotency::Read, idempotency_of);
+        Deadline { sleep: Box::pin(tokio::time::sleep(timeout)), idempotency }
+    }
+
+    /// Returns the status of the call once the deadline has passed.
+    pub(super) fn poll_passed(&mut self, cx: &mut Context<'_>) -> Poll<Status> {
+        self.sleep.as_mut().poll(cx).map(|()| deadline_exceeded(self.idempotency))
+    }
+
+    /// Runs `call` until the deadline.
+    pub(super) fn limit<F: Future + Unpin>(&mut self, mut call: F) -> impl Future<Output = Result<F::Output, Status>> {
+        poll_fn(move |cx| match call.poll_unpin(cx) {
+            Poll::Ready(output) => Poll::Ready(Ok(output)),
+            Poll::Pending => self.poll_passed(cx).map(Err),
+        })
+    }
+
+    /// Runs `call` until the deadline, including the body of its response.
+    pub(super) async fn limit_response(
+        mut self,
+        call: impl Future<Output = http::Response<Body>> + Unpin,
+    ) -> http::Response<Body> {
+        let response = self.limit(call).await.unwrap_or_else(Status::into_http);
+        if http_body::Body::is_end_stream(response.body()) {
+            return response;
+        }
+        response.map(|body| Body::new(BodyWithDeadline { body: Some(body), deadline: self, unsent_bytes: 0 }))
     }
 }
 
@@ -106,8 +129,7 @@ fn deadline_exceeded(idempotency: Idempotency) -> Status {
 struct BodyWithDeadline {
     /// `None` after the deadline.
     body: Option<Body>,
-    sleep: Pin<Box<Sleep>>,
-    idempotency: Idempotency,
+    deadline: Deadline,
     /// The rest of the message that has begun.
     unsent_bytes: usize,
 }
@@ -125,10 +147,9 @@ impl BodyWithDeadline {
     }
 
     /// Returns the trailers, or an error by which hyper resets the stream, or closes a connection of HTTP/1.
-    fn end_at_deadline(&mut self) -> Result<Frame<Bytes>, Status> {
+    fn end_at_deadline(&mut self, mut status: Status) -> Result<Frame<Bytes>, Status> {
         // Dropping the body cancels the call.
         self.body = None;
-        let mut status = deadline_exceeded(self.idempotency);
         if self.unsent_bytes > 0 {
             // Clients take this code for their deadline, and the default code for a fault of the server.
             status.set_source(Arc::new(h2::Error::from(h2::Reason::CANCEL)));
@@ -146,8 +167,10 @@ impl http_body::Body for BodyWithDeadline {
 
     fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
         // Polled before the body, because the body may always have data ready.
-        if !self.is_end_stream() && self.sleep.as_mut().poll(cx).is_ready() {
-            return Poll::Ready(Some(self.end_at_deadline()));
+        if !self.is_end_stream()
+            && let Poll::Ready(status) = self.deadline.poll_passed(cx)
+        {
+            return Poll::Ready(Some(self.end_at_deadline(status)));
         }
         let Some(body) = &mut self.body else { return Poll::Ready(None) };
         let frame = ready!(Pin::new(body).poll_frame(cx));
@@ -166,9 +189,8 @@ impl http_body::Body for BodyWithDeadline {
 
 #[cfg(test)]
 mod tests {
-    use futures_util::{StreamExt as _, stream};
+    use futures_util::{StreamExt as _, future, stream};
     use http_body_util::{BodyExt, StreamBody};
-    use prost::Message;
 
     use super::*;
 
@@ -179,7 +201,7 @@ mod tests {
         for (sent, is_between_messages) in [true, true, false, false, true].into_iter().enumerate() {
             let frames = stream::iter(pieces).cycle().map(|piece| Ok::<_, Status>(Frame::data(Bytes::from(piece))));
             let call = future::ready(http::Response::new(Body::new(StreamBody::new(frames))));
-            let mut body = enforce(Duration::from_secs(1), Idempotency::Read, call).await.into_body();
+            let mut body = Deadline::new(Duration::from_secs(1), None).limit_response(call).await.into_body();
             for _ in 0..sent {
                 assert!(body.frame().await.unwrap().unwrap().is_data());
             }
@@ -190,20 +212,6 @@ mod tests {
             }
             assert!(body.frame().await.is_none());
         }
-    }
-
-    #[test]
-    fn classifies_every_method() {
-        let files = prost_types::FileDescriptorSet::decode(quorate_proto::v1::FILE_DESCRIPTOR_SET).unwrap().file;
-        let services = files.iter().flat_map(|file| file.service.iter().map(move |service| (file.package(), service)));
-        let paths = services.flat_map(|(package, service)| {
-            service.method.iter().map(move |method| format!("/{package}.{}/{}", service.name(), method.name()))
-        });
-        let (writes, reads): (Vec<_>, Vec<_>) = paths
-            .filter(|path| path.starts_with("/quorate.v1"))
-            .partition(|path| idempotency_of(path) != Idempotency::Read);
-        assert_eq!(writes.len(), 20, "{writes:?}");
-        assert_eq!(reads.len(), 34, "a method was added: classify it in `idempotency_of`: {reads:?}");
     }
 
     #[test]

@@ -10,8 +10,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use prost::{Message, Name};
 use quorate_net::flow::{FLOOR_BYTES, Room};
+use quorate_proto::rpc::RequestMessage;
 use quorate_proto::v1;
 use quorate_replica::{Delivery, Order};
 use quorate_runtime::handles::Handles;
@@ -21,12 +21,11 @@ use quorate_runtime::published::Published;
 use quorate_types::{Code, Error, TenantName};
 use tokio_stream::Stream;
 use tonic::Status;
-use tonic::body::Body;
 
 use super::error::{self, Idempotency};
 use super::link::Link;
 use super::requests::Requests;
-use super::response_body::{Outbound, respond};
+use super::responses::{Outbound, ResponseStream};
 use super::route::{Router, reply_header};
 use super::seat::{Purpose, Seat};
 use super::stream_credentials::StreamCredentials;
@@ -52,8 +51,8 @@ pub(super) type Flow = ControlFlow<Result<(), Status>>;
 
 /// The part of a stream that differs between RPCs.
 pub(super) trait StreamHandler: Send + Unpin + 'static {
-    type In: Name + Default + 'static;
-    type Out: Message + 'static;
+    type In: RequestMessage;
+    type Out;
 
     /// Whether the stream ends when the caller's token expires or is refused. Otherwise the stream outlives the token.
     const ENDS_WITH_TOKEN: bool = true;
@@ -102,9 +101,8 @@ pub(super) trait StreamHandler: Send + Unpin + 'static {
         0..0
     }
 
-    fn prepare(response: Self::Out, link: &mut Link) -> Outbound {
-        link.prepare(response)
-    }
+    /// Brings a response into the form that the link carries.
+    fn prepare(response: Self::Out, link: &mut Link) -> Outbound;
 
     /// Returns the next message for the client, if there is output for one.
     fn next_response(&mut self, header: impl FnOnce() -> v1::ReplyHeader) -> Option<Self::Out>;
@@ -155,11 +153,12 @@ impl<H: StreamHandler> Exchange<H> {
         match &mut link {
             Link::Network(link) => {
                 let account = receiver.bind(&stream_task::stream_of(&router.connection));
-                stream_task::describe_reader(link.account.insert(account));
+                account.set_reads_ahead(link.reads_ahead);
+                link.account = Some(account);
             }
-            Link::Local(_) if !H::CARRIES_CALLS => _ = receiver.bind(&router.connection),
+            Link::Local if !H::CARRIES_CALLS => _ = receiver.bind(&router.connection),
             // Many callers share a Channel of this process's gateway, so it must neither wait for memory nor be closed.
-            Link::Local(_) => {}
+            Link::Local => {}
         }
         receiver.set_origin(&router.origin);
         Ok(Exchange {
@@ -179,14 +178,10 @@ impl<H: StreamHandler> Exchange<H> {
     }
 
     pub(super) fn reading(self, mut requests: Requests) -> Exchange<H> {
-        requests.link = self.link.clone();
+        if let (Some(requests), Link::Network(link)) = (requests.of_network(), &self.link) {
+            requests.link = link.clone();
+        }
         Exchange { requests: Some(requests), ..self }
-    }
-
-    pub(super) fn respond(self) -> http::Response<Body> {
-        // Keep-alives are read while a large response goes out. A large request is not: it would hold its room for as
-        // long as the client takes to read.
-        respond(self, |exchange, cx| exchange.poll_client(false, cx))
     }
 
     /// Reads requests only as fast as the rates of the caller's tenant allow.
@@ -198,7 +193,7 @@ impl<H: StreamHandler> Exchange<H> {
     }
 
     fn poll_client(&mut self, may_claim: bool, cx: &mut Context<'_>) {
-        if let Some(requests) = &mut self.requests {
+        if let Some(requests) = self.requests.as_mut().and_then(Requests::of_network) {
             requests.may_claim = may_claim;
             requests.pause();
         }
@@ -206,7 +201,8 @@ impl<H: StreamHandler> Exchange<H> {
             self.handler.leave_if(|| self.seat.poll_leave(cx), &mut self.outgoing);
             self.poll_requests(cx);
         }
-        self.receiver.set_unheard(self.requests.as_ref().is_some_and(Requests::waits_for_room));
+        let requests = self.requests.as_mut().and_then(Requests::of_network);
+        self.receiver.set_unheard(requests.is_some_and(|requests| requests.waits_for_room()));
     }
 
     fn release_answered_rooms(&mut self) {
@@ -267,7 +263,9 @@ impl<H: StreamHandler> Exchange<H> {
                     }
                 }
             };
-            self.rooms.extend(requests.room.take().map(|room| (self.handler.unanswered().end, room)));
+            if let Some(room) = requests.of_network().and_then(|requests| requests.room.take()) {
+                self.rooms.push_back((self.handler.unanswered().end, room));
+            }
             let pending = || self.handler.pending_idempotency();
             let flow = flow.map_break(|end| end.map_err(|status| error::with_unanswered(status, pending())));
             self.apply(flow);
@@ -325,6 +323,14 @@ impl<H: StreamHandler> Exchange<H> {
     /// Whether the client has sent its last request and has all responses.
     fn is_finished(&self) -> bool {
         self.requests.is_none() && self.outgoing.is_empty() && self.sender.is_idle() && self.handler.is_finished()
+    }
+}
+
+impl<H: StreamHandler> ResponseStream for Exchange<H> {
+    fn poll_meanwhile(&mut self, cx: &mut Context<'_>) {
+        // Keep-alives are read while a large response goes out. A large request is not: it would hold its room for as
+        // long as the client takes to read.
+        self.poll_client(false, cx);
     }
 }
 

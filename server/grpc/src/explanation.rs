@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use http::Response;
 use quorate_auth::{Authenticator, Grant, Placement, Rights, set_scopes};
 use quorate_proto::v1;
 use quorate_tree::acl::{is_super, masked_identity, normalize};
@@ -10,15 +9,16 @@ use quorate_types::limits::IDENTITIES_MAX;
 use quorate_types::{
     AclEntry, Caller, ExplanationQuery, Identity, LocalOp, Permit, Perms, Reply, Scopes, TenantName, Verdict,
 };
-use tonic::body::Body;
 
 use super::cluster::check_caller;
 use super::convert::{ParsedRequest, Refusal, ReplyContext, parse_path};
 use super::error;
+use super::incoming_call::IncomingCall;
 use super::options::Call;
-use super::route::{self, IncomingCall};
+use super::responses::Answer;
+use super::route;
 
-pub(super) async fn serve(incoming: IncomingCall<'_>) -> Response<Body> {
+pub(super) async fn serve(incoming: IncomingCall<'_>) -> Answer {
     let (handles, authenticator) = (&incoming.router.handles, incoming.router.auth_file());
     let handler = async move |call: Call, v1::ExplainAccessRequest { path, identities, options }| {
         let path = parse_path(path).map_err(|refusal| error::refused(&refusal))?;

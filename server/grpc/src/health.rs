@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use http::Response;
 use quorate_net::flow::FLOOR_BYTES;
+use quorate_proto::rpc::transport::HealthCheck;
 use quorate_runtime::handles::Handles;
 use tokio_stream::{Stream, StreamExt};
 use tonic::body::Body;
@@ -16,7 +17,8 @@ use tonic_health::pb::health_server::{self, HealthServer};
 use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
 
 use super::Config;
-use super::route::{IncomingBody, Router};
+use super::network_call::IncomingBody;
+use super::route::Router;
 
 /// The name under which a server is SERVING while it serves local reads, which need no quorum.
 const LOCAL: &str = "local";
@@ -57,14 +59,18 @@ struct Health {
 }
 
 impl Health {
-    fn status(Handles { published, clock, .. }: &Handles, service: &str) -> ServingStatus {
-        let serves = if service == LOCAL {
-            published.has_data()
-        } else {
-            published.is_serving() && !published.has_failing_relays()
-        };
-        if serves && !published.is_stalled(clock) { ServingStatus::Serving } else { ServingStatus::NotServing }
+    fn status(handles: &Handles, service: &str) -> ServingStatus {
+        let check = if service == LOCAL { HealthCheck::LocalReads } else { HealthCheck::Writes };
+        if serves(handles, check) { ServingStatus::Serving } else { ServingStatus::NotServing }
     }
+}
+
+pub(super) fn serves(Handles { published, clock, .. }: &Handles, check: HealthCheck) -> bool {
+    let is_able = match check {
+        HealthCheck::LocalReads => published.has_data(),
+        HealthCheck::Writes => published.is_serving() && !published.has_failing_relays(),
+    };
+    is_able && !published.is_stalled(clock)
 }
 
 fn response(status: ServingStatus) -> HealthCheckResponse {

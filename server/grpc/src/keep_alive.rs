@@ -12,7 +12,9 @@ use quorate_types::{Code, Error, LocalOp, Reply, Tag, TenantName};
 use super::convert::{self, ParsedRequest};
 use super::error::{self, Idempotency};
 use super::exchange::{Flow, StreamHandler};
+use super::link::Link;
 use super::options::{self, Call};
+use super::responses::Outbound;
 use super::seat::Purpose;
 use super::session;
 
@@ -122,6 +124,10 @@ impl StreamHandler for KeepAlive {
             }
         }
         ControlFlow::Continue(())
+    }
+
+    fn prepare(response: v1::KeepAliveResponse, link: &mut Link) -> Outbound {
+        link.prepare(response)
     }
 
     fn next_response(&mut self, header: impl FnOnce() -> v1::ReplyHeader) -> Option<v1::KeepAliveResponse> {

@@ -1,17 +1,20 @@
 //! The gRPC API: converts received bytes to [`Request`](quorate_types::Request)s, and replies to bytes.
 //!
 //! ```text
-//! api ────────── one accepted connection: HTTP version, limits, maximum age
+//! api ────────── one accepted connection: HTTP version and limits
 //!   stream_task ─ closes one HTTP/2 stream without the others
-//!   route ────── call path -> handler; headers and deadline
-//!     credentials ─ who makes a call, and what the caller may request
+//!   network_call ─ HTTP request -> method, metadata and deadline; health and reflection
 //!     web ────── gRPC-Web, for pages in browsers
-//!     link ───── over the network with an account in the pool, or to the gateway of this process without an encoding
-//!     requests ─ room for arriving messages; drain_on_drop discards what a call has not read
-//!       codec ── counts the elements of a message, then decodes it
 //!     response_body ─ room for large responses, which go out in pieces
 //!       parts ── encodes a message around its large values
-//!     znode · session · watch · lock · cluster · monitor · tenant · health · reflection ── the services
+//! local_transport ─ the calls of this process's gateway, with typed messages
+//!   route ────── both kinds of calls: method -> handler
+//!     credentials ─ who makes a call, and what the caller may request
+//!     incoming_call ─ how a handler takes its requests, and returns its responses
+//!       link ─── over the network with an account in the pool, or to the gateway of this process
+//!       requests ─ limits and room for arriving messages; drain_on_drop discards what a call has not read
+//!         codec ─ counts the elements of a message, then decodes it
+//!     znode · session · watch · lock · cluster · monitor · tenant · takeover ── the services
 //!       options ── headers and `RequestOptions` -> the fields of a `Request` besides its operation
 //!       convert ── protobuf messages <-> `quorate_types`
 //!       tenant_view ─ the paths that the callers of a tenant see
@@ -39,15 +42,19 @@ mod error;
 mod exchange;
 mod explanation;
 mod health;
+mod incoming_call;
 mod keep_alive;
 mod link;
+mod local_transport;
 mod lock;
 mod monitor;
+mod network_call;
 mod options;
 mod parts;
 mod reflection;
 mod requests;
 mod response_body;
+mod responses;
 mod restore;
 mod route;
 mod search;
@@ -72,3 +79,4 @@ pub use api::Api;
 pub use config::Config;
 pub use convert::tree_node;
 pub use health::routes as health_routes;
+pub use local_transport::LocalTransport;

@@ -5,18 +5,18 @@ use std::sync::Arc;
 use prost::Message;
 use quorate_net::connections::connection::Connection;
 use quorate_net::flow::{Account, FLOOR_BYTES, Flow};
-use quorate_proto::framing;
-use quorate_proto::handover::Handover;
+use quorate_proto::rpc::{ResponseMessage, framing};
 use quorate_types::TenantName;
 
-use super::response_body::{LargeMessage, Outbound};
+use super::response_body::{Encoded, LargeMessage};
+use super::responses::Outbound;
 use super::stream_task;
 
 #[derive(Clone)]
 pub(super) enum Link {
     Network(NetworkLink),
     /// To the gateway of this process, which counts what it receives and sends on.
-    Local(Option<Handover>),
+    Local,
 }
 
 /// What the calls of a connection over the network share.
@@ -30,34 +30,52 @@ pub(super) struct Network {
 pub(super) struct NetworkLink {
     pub(super) network: Arc<Network>,
     pub(super) tenant: Option<TenantName>,
+    /// Whether a separate gateway reads the responses ahead of its own client, and then pauses for that client.
+    pub(super) reads_ahead: bool,
     /// That of the call's outbox. Other calls open one when they need it.
     pub(super) account: Option<Account>,
 }
 
 impl Link {
-    pub(super) fn prepare(&mut self, message: impl Message + 'static) -> Outbound {
-        if let Link::Local(Some(handover)) = self {
-            return Outbound::Whole(handover.put(message));
+    pub(super) fn prepare(&mut self, message: impl ResponseMessage) -> Outbound {
+        match self {
+            Link::Network(link) => Outbound::Network(link.encode(message)),
+            Link::Local => Outbound::Local(message.into_variant()),
         }
-        let bytes = message.encoded_len();
-        if let Link::Network(link) = self
-            && bytes > FLOOR_BYTES
-        {
-            return Outbound::Large(Box::new(LargeMessage::new(link.account().clone(), message, bytes)));
-        }
-        let mut frame = framing::prefix(bytes);
-        message.encode_raw(&mut frame);
-        Outbound::Whole(frame.into())
     }
 }
 
 impl NetworkLink {
+    pub(super) fn new(network: Arc<Network>) -> NetworkLink {
+        NetworkLink { network, tenant: None, reads_ahead: false, account: None }
+    }
+
+    /// Encodes a small message at once. A large one is encoded when it has room, around its large values.
+    pub(super) fn encode(&mut self, message: impl ResponseMessage) -> Encoded {
+        let bytes = message.encoded_len();
+        if bytes <= FLOOR_BYTES {
+            return whole(&message, bytes);
+        }
+        Encoded::Large(Box::new(LargeMessage::sharing_values(self.account().clone(), message.into_variant(), bytes)))
+    }
+
+    /// As [`NetworkLink::encode`], for a message of any type that has no large values.
+    pub(super) fn encode_by_copy(&mut self, message: impl Message + 'static) -> Encoded {
+        let bytes = message.encoded_len();
+        if bytes <= FLOOR_BYTES {
+            return whole(&message, bytes);
+        }
+        Encoded::Large(Box::new(LargeMessage::copied(self.account().clone(), message, bytes)))
+    }
+
     pub(super) fn account(&mut self) -> &Account {
         self.account.get_or_insert_with(|| {
             let stream = stream_task::stream_of(&self.network.connection);
             let account = self.network.flow.open(stream.peer(), move |_| stream.abort());
-            stream_task::describe_reader(&account);
-            self.tenant.iter().for_each(|tenant| account.enter_tenant(tenant));
+            account.set_reads_ahead(self.reads_ahead);
+            if let Some(tenant) = &self.tenant {
+                account.enter_tenant(tenant);
+            }
             account
         })
     }
@@ -65,4 +83,11 @@ impl NetworkLink {
     pub(super) fn is_closed(&self) -> bool {
         stream_task::stream_of(&self.network.connection).token().is_cancelled()
     }
+}
+
+/// `bytes` is the length of the message, which takes time to compute again.
+fn whole(message: &impl Message, bytes: usize) -> Encoded {
+    let mut frame = framing::prefix(bytes);
+    message.encode_raw(&mut frame);
+    Encoded::Whole(frame.into())
 }

@@ -8,14 +8,14 @@ mod directory;
 mod observe;
 mod opened_sessions;
 
-use std::future::poll_fn;
+use std::future::{poll_fn, ready};
 use std::task::Poll;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::TryFutureExt as _;
 use futures_util::future::BoxFuture;
-use http::Response;
+use quorate_proto::rpc::LockMethod;
 use quorate_proto::v1;
 use quorate_runtime::handles::Handles;
 use quorate_runtime::inbox::tenant_traffic::Cost;
@@ -23,15 +23,15 @@ use quorate_types::contender::LockMode;
 use quorate_types::{Code, Error, LocalOp, Path, Precondition, Request, RequestId, Update, WriteOp};
 use tokio::time::Instant;
 use tonic::Status;
-use tonic::body::Body;
 
 use self::attempt::{Attempt, Held, Wish};
 pub(super) use self::opened_sessions::OpenedSessions;
 use super::convert::{self, ParsedRequest, Refusal};
 use super::error::{self, Idempotency};
+use super::incoming_call::IncomingCall;
 use super::options::{self, Call};
-use super::response_body::respond_once;
-use super::route::{IncomingCall, Router, reply_header};
+use super::responses::{Answer, Responses};
+use super::route::{Router, reply_header};
 use super::seat::{Purpose, Seat};
 use super::stream_credentials::StreamCredentials;
 
@@ -90,29 +90,29 @@ impl Failure {
     }
 }
 
-/// Returns `None` for an unknown method.
-pub(super) async fn serve(method: &str, call: IncomingCall<'_>) -> Option<Response<Body>> {
-    let (router, ends_with_token) = (call.router, true);
+pub(super) fn serve(method: LockMethod, call: IncomingCall<'_>) -> BoxFuture<'_, Answer> {
+    let router = call.router;
     let of_read = |failure: Failure| failure.into_status(&router.handles, Idempotency::Read);
     let of_write = |failure: Failure| failure.into_status(&router.handles, Idempotency::RepeatableWrite);
-    Some(match method {
-        "Renew" => call.unary(async move |call, request| renew(router, call, request).await.map_err(of_read)).await,
-        "Release" => {
-            call.unary(async move |call, request| release(router, call, request).await.map_err(of_write)).await
+    match method {
+        LockMethod::Acquire => serve_acquire(call),
+        LockMethod::Renew => Box::pin(call.unary(move |call, request| renew(router, call, request).map_err(of_read))),
+        LockMethod::Release => {
+            Box::pin(call.unary(move |call, request| release(router, call, request).map_err(of_write)))
         }
-        "Observe" => {
+        LockMethod::Observe => {
+            let ends_with_token = true;
             let credentials = call.stream_credentials(ends_with_token);
-            call.stream(async move |call, request| observe::begin(router, call, request, credentials).map_err(of_read))
-                .await
+            let begin = move |call, request| ready(observe::begin(router, call, request, credentials).map_err(of_read));
+            Box::pin(call.stream(begin))
         }
-        _ => return None,
-    })
+    }
 }
 
 /// Thousands of these calls may wait at once, so the steps around the wait are boxed.
-pub(super) fn serve_acquire(call: IncomingCall<'_>) -> BoxFuture<'_, Response<Body>> {
+fn serve_acquire(call: IncomingCall<'_>) -> BoxFuture<'_, Answer> {
     let (router, ends_with_token) = (call.router, true);
-    let mut link = call.link.clone();
+    let mut link = call.link();
     let (mut credentials, received) = (call.stream_credentials(ends_with_token), Box::pin(call.receive()));
     let of_write = |failure: Failure| failure.into_status(&router.handles, Idempotency::RepeatableWrite);
     Box::pin(async move {
@@ -124,7 +124,7 @@ pub(super) fn serve_acquire(call: IncomingCall<'_>) -> BoxFuture<'_, Response<Bo
             status = ended(&mut credentials, Idempotency::RepeatableWrite) => Err(status),
             acquired = received.and_then(|(call, request)| acquire(router, call, request).map_err(of_write)) => acquired,
         };
-        respond_once(acquired.map(|response| link.prepare(response)))
+        acquired.map(|response| Responses::one(link.prepare(response)))
     })
 }
 

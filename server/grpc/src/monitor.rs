@@ -1,30 +1,29 @@
 //! `MonitorService`: the figures and the load of all servers, for operators.
 
-use http::Response;
+use quorate_proto::rpc::MonitorMethod;
 use quorate_proto::v1;
 use quorate_runtime::monitor;
 use quorate_types::{Code, Error, LeaderOp, LocalOp, SessionId, SessionQuery};
-use tonic::body::Body;
 
 use super::cluster::{check_caller, read_status};
 use super::convert::Refusal;
 use super::error;
+use super::incoming_call::IncomingCall;
 use super::options::Call;
-use super::route::{IncomingCall, reply_header};
+use super::responses::Answer;
+use super::route::reply_header;
 
 /// Default length of the lists of paths and clients.
 const LIMIT: usize = 20;
 
-/// Returns `None` for an unknown method.
-pub(super) async fn serve(method: &str, call: IncomingCall<'_>) -> Option<Response<Body>> {
+pub(super) async fn serve(method: MonitorMethod, call: IncomingCall<'_>) -> Answer {
     match method {
-        "ListServers" => Some(list_servers(call).await),
-        "GetLoad" => Some(get_load(call).await),
-        _ => None,
+        MonitorMethod::ListServers => list_servers(call).await,
+        MonitorMethod::GetLoad => get_load(call).await,
     }
 }
 
-async fn list_servers(incoming: IncomingCall<'_>) -> Response<Body> {
+async fn list_servers(incoming: IncomingCall<'_>) -> Answer {
     let router = incoming.router;
     let handler = async move |call: Call, v1::ListServersRequest { history_ms }: v1::ListServersRequest| {
         check_caller(&LocalOp::Status.into(), "status", &call, router.handles.audit.as_ref())?;
@@ -41,7 +40,7 @@ async fn list_servers(incoming: IncomingCall<'_>) -> Response<Body> {
     incoming.unary(handler).await
 }
 
-async fn get_load(incoming: IncomingCall<'_>) -> Response<Body> {
+async fn get_load(incoming: IncomingCall<'_>) -> Answer {
     let handles = &incoming.router.handles;
     let handler = async move |call: Call, v1::GetLoadRequest { limit }: v1::GetLoadRequest| {
         // The load tells as much about other clients as the list of sessions.

@@ -4,21 +4,20 @@
 //! different such bytes. Where the encodings differ, a value belongs. Each field around such a place is a message,
 //! whose length has to be corrected.
 
-use std::any::Any;
 use std::collections::VecDeque;
 use std::ops::Range;
 
 use bytes::{BufMut as _, Bytes};
+use prost::DecodeError;
 use prost::encoding::{DecodeContext, decode_key, decode_varint, encode_varint, skip_field};
-use prost::{DecodeError, Message};
-use quorate_proto::framing::{self, PREFIX_BYTES};
-use quorate_proto::values;
+use quorate_proto::rpc::Response;
+use quorate_proto::rpc::framing::PREFIX_BYTES;
 use quorate_types::SHARED_VALUE_BYTES;
 
 /// The bytes that [`encode`] does not copy.
-pub(super) fn shared_bytes(message: &mut dyn Any) -> usize {
+pub(super) fn shared_bytes(message: &mut Response) -> usize {
     let mut bytes = 0;
-    values::for_each(message, &mut |value| bytes += if is_shared(value) { value.len() } else { 0 });
+    message.visit_values(&mut |value| bytes += if is_shared(value) { value.len() } else { 0 });
     bytes
 }
 
@@ -27,22 +26,22 @@ pub(super) fn is_shared(value: &Bytes) -> bool {
 }
 
 /// Returns the message with its prefix, in parts of which none is empty.
-pub(super) fn encode(mut message: impl Message + 'static) -> VecDeque<Bytes> {
+pub(super) fn encode(mut message: Response) -> VecDeque<Bytes> {
     let mut taken = Vec::new();
-    values::for_each(&mut message, &mut |value| {
+    message.visit_values(&mut |value| {
         taken.push(is_shared(value).then(|| std::mem::replace(value, Bytes::from_static(&[0]))));
     });
-    let frame = framing::encode(&message);
+    let frame = message.encode();
     if taken.iter().all(Option::is_none) {
         return [frame].into();
     }
     let mut is_taken = taken.iter().map(Option::is_some);
-    values::for_each(&mut message, &mut |value| {
+    message.visit_values(&mut |value| {
         if is_taken.next() == Some(true) {
             *value = Bytes::from_static(&[1]);
         }
     });
-    insert_values(&frame, &framing::encode(&message), taken)
+    insert_values(&frame, &message.encode(), taken)
 }
 
 fn insert_values(frame: &[u8], other: &[u8], taken: Vec<Option<Bytes>>) -> VecDeque<Bytes> {
@@ -108,13 +107,15 @@ fn expand(frame: &[u8], range: Range<usize>, values: &mut VecDeque<(usize, Bytes
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
+    use quorate_proto::rpc::ResponseMessage;
     use quorate_proto::v1::{self, channel_item, channel_reply, multi_result, watch_item};
 
     use super::*;
 
     /// The message has each of the values `count` times.
-    fn check(mut message: impl Message + 'static, values: &[Option<Bytes>], count: usize) {
-        let (expected, announced) = (framing::encode(&message), shared_bytes(&mut message));
+    fn check(message: impl ResponseMessage, values: &[Option<Bytes>], count: usize) {
+        let mut message = message.into_variant();
+        let (expected, announced) = (message.encode(), shared_bytes(&mut message));
         let parts = Vec::from(encode(message));
         assert!(parts.concat() == expected && !parts.iter().any(Bytes::is_empty));
         let large = || values.iter().flatten().filter(|value| is_shared(value));
@@ -144,6 +145,7 @@ mod tests {
         let watch =
             v1::WatchItem { watch_ids: vec![1], item: Some(watch_item::Item::Events(v1::WatchEvents { events })) };
         check(v1::WatchResponse { header: None, items: vec![watch.clone()] }, values, 2);
+        check(v1::SubscribeResponse { header: None, items: vec![watch.clone()] }, values, 2);
         let replies = [channel_reply::Result::Get(get), channel_reply::Result::ListChildren(list), read]
             .map(|result| channel_item::Item::Reply(v1::ChannelReply { id: 1, zxid: 2, result: Some(result) }));
         let items = replies.into_iter().chain([channel_item::Item::Watch(watch)]);

@@ -11,7 +11,7 @@ use tonic_reflection::server::Builder;
 use tower::ServiceExt;
 use tower::util::BoxCloneSyncService;
 
-use super::route::IncomingBody;
+use super::network_call::IncomingBody;
 
 type Server = BoxCloneSyncService<Request<IncomingBody>, Response<Body>, Infallible>;
 

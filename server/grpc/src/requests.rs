@@ -1,33 +1,22 @@
-//! `Requests`: receives the messages of a call.
-//!
-//! A large message is read only when it has room for its whole length. Until then the stream's window is withheld, and
-//! the other streams of the connection go on. Once a message has begun, the client owes its rest.
+//! `Requests`: the messages of a call, within the limits on their length and on their number of elements.
+
+mod network;
 
 use std::future::poll_fn;
-use std::pin::Pin;
 use std::task::{Context, Poll, ready};
-use std::time::Duration;
 
 use bytes::Bytes;
-use prost::Name;
-use quorate_net::flow::{Claiming, Direction, FLOOR_BYTES, Owed, Room};
-use quorate_proto::framing::{Ending, Messages, PREFIX_BYTES};
-use quorate_types::{Code, Error};
-use tokio::time::Sleep;
+use quorate_proto::rpc::{self, RequestMessage, ResponseMessage, framing, transport};
+use quorate_types::Code;
 use tonic::Status;
 
+use self::network::NetworkRequests;
 use super::codec::{self, RepeatedFields};
 use super::convert::Refusal;
-use super::error::{self, Idempotency};
+use super::error;
+use super::incoming_call::Inbound;
 use super::link::Link;
-use super::route::IncomingBody;
-
-/// A small message often arrives just after its headers, or in two frames. Only one that is this late gets an account.
-const LATE: Duration = Duration::from_secs(1);
-
-/// Time for the end of a request after its only message. Until then, a second message or a reset refuses the call.
-/// After it, the message counts as the whole request, so that a client that never ends its requests is still served.
-const END_WAIT_MAX: Duration = Duration::from_secs(1);
+use super::responses::Outbound;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RequestCount {
@@ -38,152 +27,97 @@ pub(super) enum RequestCount {
 }
 
 pub(super) struct Requests {
-    messages: Messages<IncomingBody>,
-    pub(super) link: Link,
-    count: RequestCount,
-    /// `None` unless the next message is large or incomplete.
-    arrival: Option<Box<Arrival>>,
-    /// Of the last message, until the next one is asked for.
-    pub(super) room: Option<Room>,
-    /// Otherwise a large message waits, without a wake-up.
-    pub(super) may_claim: bool,
+    source: Source,
+    bytes_max: usize,
 }
 
-#[derive(Default)]
-struct Arrival {
-    needs_room: bool,
-    claiming: Option<Claiming>,
-    room: Option<Room>,
-    late: Option<Pin<Box<Sleep>>>,
-    owed: Option<Owed>,
-    moved_bytes: usize,
+#[expect(clippy::large_enum_variant, reason = "most calls come from the network, and a box would cost each of them")]
+enum Source {
+    Network(NetworkRequests),
+    Local(Box<dyn transport::Requests>),
+}
+
+/// A message before [`Requests::decode`]. It has no type of its own yet, so that all methods share the code that
+/// receives it.
+pub(super) enum Received {
+    Encoded(Bytes),
+    Typed(rpc::Request),
+}
+
+impl Received {
+    /// Returns the message if it came from the network. Its bytes are shared, not copied.
+    pub(super) fn encoded(&self) -> Option<Bytes> {
+        match self {
+            Received::Encoded(encoded) => Some(encoded.clone()),
+            Received::Typed(_) => None,
+        }
+    }
 }
 
 impl Requests {
-    pub(super) fn new(body: IncomingBody, bytes_max: usize, link: Link, count: RequestCount) -> Requests {
-        let messages = Messages::new(body, Ending::Body, bytes_max);
-        Requests { messages, link, count, arrival: None, room: None, may_claim: true }
+    pub(super) fn new(inbound: Inbound, bytes_max: usize, count: RequestCount) -> Requests {
+        let source = match inbound {
+            Inbound::Network(link, body) => Source::Network(NetworkRequests::new(body, bytes_max, link, count)),
+            Inbound::Local(requests) => Source::Local(requests),
+        };
+        Requests { source, bytes_max }
     }
 
     /// Returns `None` after the last message.
-    pub(super) fn poll_next<M: Name + Default + 'static>(
-        &mut self,
-        cx: &mut Context<'_>,
-    ) -> Poll<Result<Option<M>, Status>> {
-        Poll::Ready(ready!(self.poll_encoded(cx))?.map(|message| self.decode(message)).transpose())
+    pub(super) fn poll_next<M: RequestMessage>(&mut self, cx: &mut Context<'_>) -> Poll<Result<Option<M>, Status>> {
+        let received = match &mut self.source {
+            Source::Network(requests) => ready!(requests.poll_encoded(cx))?.map(Received::Encoded),
+            Source::Local(requests) => ready!(requests.poll_request(cx)).map(Received::Typed),
+        };
+        Poll::Ready(received.map(|message| self.decode(message)).transpose())
     }
 
-    pub(super) async fn message<M: Name + Default + 'static>(&mut self) -> Result<Option<M>, Status> {
+    pub(super) async fn message<M: RequestMessage>(&mut self) -> Result<Option<M>, Status> {
         poll_fn(|cx| self.poll_next(cx)).await
     }
 
-    /// Receives the only message of a call. It is not decoded yet, so that all methods share this code.
-    pub(super) async fn single(&mut self) -> Result<Bytes, Status> {
-        let message = poll_fn(|cx| self.poll_encoded(cx)).await?;
-        let message = message.ok_or_else(|| error::refused(&Refusal::bad("message", "missing")))?;
-        let mut overdue = None;
-        poll_fn(|cx| self.poll_end(&mut overdue, cx)).await?;
-        Ok(message)
-    }
-
-    /// Waits for the end of a request after its only message, for at most [`END_WAIT_MAX`].
-    fn poll_end(&mut self, overdue: &mut Option<Pin<Box<Sleep>>>, cx: &mut Context<'_>) -> Poll<Result<(), Status>> {
-        match self.messages.poll_length(cx).map_err(receive_failure)? {
-            Poll::Ready(None) => Poll::Ready(Ok(())),
-            Poll::Ready(Some(_)) => {
-                let refusal = Refusal::bad("message", "this method takes only one; make a call for each");
-                Poll::Ready(Err(error::refused(&refusal)))
-            }
-            Poll::Pending => {
-                let overdue = overdue.get_or_insert_with(|| Box::pin(tokio::time::sleep(END_WAIT_MAX)));
-                overdue.as_mut().poll(cx).map(Ok)
+    /// Receives the only message of a call.
+    pub(super) async fn single(&mut self) -> Result<Received, Status> {
+        match &mut self.source {
+            Source::Network(requests) => requests.single().await.map(Received::Encoded),
+            Source::Local(requests) => {
+                poll_fn(|cx| requests.poll_request(cx)).await.map(Received::Typed).ok_or_else(missing_message)
             }
         }
     }
 
-    pub(super) fn decode<M: Name + Default + 'static>(&self, message: Bytes) -> Result<M, Status> {
-        let Link::Local(Some(handover)) = &self.link else { return codec::decode(message) };
-        let message: M = handover.take()?;
-        let bytes = self.messages.check_length(message.encoded_len()).map_err(receive_failure)?;
+    pub(super) fn decode<M: RequestMessage>(&self, message: Received) -> Result<M, Status> {
+        let message = match message {
+            Received::Encoded(encoded) => return codec::decode(encoded),
+            Received::Typed(typed) => M::from_variant(typed)?,
+        };
+        // The limits of the network apply here, too, so that both kinds of gateways accept the same requests.
+        let bytes = framing::check_length(message.encoded_len(), self.bytes_max).map_err(receive_failure)?;
         if let Some(fields) = RepeatedFields::to_count::<M>(bytes) {
             fields.check(&message.encode_to_vec()).map_err(|refusal| error::refused(&refusal))?;
         }
         Ok(message)
     }
 
-    pub(super) fn waits_for_room(&self) -> bool {
-        self.arrival.as_ref().is_some_and(|arrival| arrival.needs_room)
+    /// Prepares the response of a unary call, with the account that its request may have opened.
+    pub(super) fn prepare(&mut self, response: impl ResponseMessage) -> Outbound {
+        match &mut self.source {
+            Source::Network(requests) => Outbound::Network(requests.link.encode(response)),
+            Source::Local(_) => Link::Local.prepare(response),
+        }
     }
 
-    /// The client owes nothing until the next poll, because the server does not read.
-    pub(super) fn pause(&mut self) {
-        self.arrival.iter_mut().flat_map(|arrival| &mut arrival.owed).for_each(|owed| owed.set(0));
-    }
-
-    fn poll_encoded(&mut self, cx: &mut Context<'_>) -> Poll<Result<Option<Bytes>, Status>> {
-        self.room = None;
-        let length = match self.messages.poll_length(cx).map_err(receive_failure)? {
-            Poll::Ready(Some(length)) => length,
-            Poll::Ready(None) => return Poll::Ready(Ok(None)),
-            Poll::Pending if self.count == RequestCount::Any && self.messages.begun_bytes() == 0 => {
-                return Poll::Pending;
-            }
-            Poll::Pending => return self.poll_closed(0, cx).map(Err),
-        };
-        if length > FLOOR_BYTES {
-            ready!(self.poll_room(length, cx))?;
+    /// The state of flow control. The gateway of this process counts what it receives itself.
+    pub(super) fn of_network(&mut self) -> Option<&mut NetworkRequests> {
+        match &mut self.source {
+            Source::Network(requests) => Some(requests),
+            Source::Local(_) => None,
         }
-        let Poll::Ready(message) = self.messages.poll_next(cx).map_err(receive_failure)? else {
-            return self.poll_closed(length, cx).map(Err);
-        };
-        if let (Some(arrival), Link::Network(link)) = (self.arrival.take(), &self.link) {
-            link.account
-                .iter()
-                .for_each(|it| it.moved(Direction::Arriving, PREFIX_BYTES + length - arrival.moved_bytes));
-            self.room = arrival.room;
-        }
-        Poll::Ready(Ok(message))
-    }
-
-    fn poll_room(&mut self, length: usize, cx: &mut Context<'_>) -> Poll<Result<(), Status>> {
-        let Link::Network(link) = &mut self.link else { return Poll::Ready(Ok(())) };
-        let arrival = self.arrival.get_or_insert_default();
-        if arrival.room.is_none() {
-            (arrival.needs_room, arrival.owed) = (true, None);
-            if arrival.claiming.is_none() && !self.may_claim {
-                return Poll::Pending;
-            }
-            let parked_bytes = length.min(link.network.stream_window_bytes);
-            let claim = || link.account().claim(Direction::Arriving, length, parked_bytes);
-            let claimed = ready!(Pin::new(arrival.claiming.get_or_insert_with(claim)).poll(cx));
-            (arrival.needs_room, arrival.claiming) = (false, None);
-            arrival.room = Some(claimed.map_err(|refused| incomplete_message(&refused.into()))?);
-        }
-        Poll::Ready(Ok(()))
-    }
-
-    /// Lets the client owe the rest of a message of `length` bytes. Ready when the pool has closed the call.
-    fn poll_closed(&mut self, length: usize, cx: &mut Context<'_>) -> Poll<Status> {
-        let Link::Network(link) = &mut self.link else { return Poll::Pending };
-        let arrival = self.arrival.get_or_insert_default();
-        if link.account.is_none() {
-            ready!(arrival.late.get_or_insert_with(|| Box::pin(tokio::time::sleep(LATE))).as_mut().poll(cx));
-        }
-        let (account, begun_bytes) = (link.account(), self.messages.begun_bytes());
-        account.moved(Direction::Arriving, begun_bytes - std::mem::replace(&mut arrival.moved_bytes, begun_bytes));
-        arrival.owed.get_or_insert_with(|| account.owed(Direction::Arriving)).set(PREFIX_BYTES + length - begun_bytes);
-        if !link.is_closed() {
-            return Poll::Pending;
-        }
-        let detail = "the rest of the message did not arrive; it had no effect";
-        Poll::Ready(incomplete_message(&Error::new(Code::DeadlineExceeded, detail)))
     }
 }
 
-/// Returns the status for an incomplete message, which has no effect. If earlier requests of the stream have no reply,
-/// [`error::with_unanswered`] adds that they may have been applied.
-fn incomplete_message(error: &Error) -> Status {
-    error::unanswered(error, Idempotency::Write)
+fn missing_message() -> Status {
+    error::refused(&Refusal::bad("message", "missing"))
 }
 
 /// `TOO_LARGE` for an oversized message, otherwise `BAD_ARGUMENTS`, as for a request that ends within a message.

@@ -1,5 +1,5 @@
-//! `ResponseBody`: the messages of a call and its status. A large message is encoded when it has room, and goes out in
-//! pieces.
+//! `ResponseBody`: the messages of a call over the network, and its status. A large message is encoded when it has
+//! room, and goes out in pieces.
 
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -13,9 +13,11 @@ use http::header::{CONTENT_TYPE, HeaderMap, HeaderValue};
 use http_body::Frame;
 use prost::Message;
 use quorate_net::flow::{Account, Claiming, Direction, PIECE_BYTES, Room, TRANSFER_BYTES, Transfer};
+use quorate_proto::rpc::{self, framing};
 use tonic::Status;
 use tonic::body::Body;
 
+use super::responses::{Answer, Outbound, Responses};
 use super::{parts, stream_task};
 
 /// Pause of a stream whose claim was refused.
@@ -23,7 +25,8 @@ const CLAIM_PAUSE: Duration = Duration::from_millis(100);
 
 const STATUS_OK: HeaderValue = HeaderValue::from_static("0");
 
-pub(super) enum Outbound {
+/// A response for the network.
+pub(super) enum Encoded {
     /// With its prefix.
     Whole(Bytes),
     Large(Box<LargeMessage>),
@@ -37,9 +40,15 @@ pub(super) struct LargeMessage {
 }
 
 impl LargeMessage {
-    pub(super) fn new(account: Account, mut message: impl Message + 'static, bytes: usize) -> LargeMessage {
+    /// `bytes` is the encoded length. The large values need no room, because the tree has them anyway.
+    pub(super) fn sharing_values(account: Account, mut message: rpc::Response, bytes: usize) -> LargeMessage {
         let room_bytes = bytes - parts::shared_bytes(&mut message) + TRANSFER_BYTES;
         LargeMessage { account, room_bytes, room: None, encode: Box::new(|| parts::encode(message)) }
+    }
+
+    pub(super) fn copied(account: Account, message: impl Message + 'static, bytes: usize) -> LargeMessage {
+        let encode = Box::new(move || [framing::encode(&message)].into());
+        LargeMessage { account, room_bytes: bytes + TRANSFER_BYTES, room: None, encode }
     }
 
     pub(super) fn claim(&self) -> Claiming {
@@ -48,6 +57,13 @@ impl LargeMessage {
 
     pub(super) fn set_room(&mut self, room: Room) {
         self.room.insert(room).resize(self.room_bytes);
+    }
+
+    /// Counts the message in the pool, even if there is no room.
+    pub(super) fn charge_unless_claimed(&mut self) {
+        if self.room.is_none() {
+            self.room = Some(self.account.charge(Direction::Leaving, self.room_bytes));
+        }
     }
 
     async fn into_pieces(mut self: Box<Self>) -> impl Stream<Item = Bytes> {
@@ -73,34 +89,24 @@ impl LargeMessage {
     }
 }
 
-struct ResponseBody<S> {
+struct ResponseBody {
     /// `None` after the status.
-    messages: Option<S>,
-    meanwhile: fn(&mut S, &mut Context<'_>),
+    messages: Option<Responses>,
     /// The rest of a large message.
     pieces: Option<BoxStream<'static, Bytes>>,
 }
 
-/// `meanwhile` is polled instead of `messages` while a large one waits or goes out.
-pub(super) fn respond<S: Stream<Item = Result<Outbound, Status>> + Unpin + Send + 'static>(
-    messages: S,
-    meanwhile: fn(&mut S, &mut Context<'_>),
-) -> http::Response<Body> {
-    let mut response =
-        http::Response::new(Body::new(ResponseBody { messages: Some(messages), meanwhile, pieces: None }));
+pub(super) fn into_http(answer: Answer) -> http::Response<Body> {
+    let messages = match answer {
+        Ok(messages) => messages,
+        Err(status) => return status.into_http(),
+    };
+    let mut response = http::Response::new(Body::new(ResponseBody { messages: Some(messages), pieces: None }));
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
     response
 }
 
-/// A single response does not wait here, where it would hold its memory uncounted. A read has waited before.
-pub(super) fn respond_once(mut response: Result<Outbound, Status>) -> http::Response<Body> {
-    if let Ok(Outbound::Large(large)) = &mut response {
-        large.room.get_or_insert_with(|| large.account.charge(Direction::Leaving, large.room_bytes));
-    }
-    response.map_or_else(Status::into_http, |message| respond(stream::iter([message]).map(Ok), |_, _| {}))
-}
-
-impl<S: Stream<Item = Result<Outbound, Status>> + Unpin> http_body::Body for ResponseBody<S> {
+impl http_body::Body for ResponseBody {
     type Data = Bytes;
     type Error = Status;
 
@@ -109,16 +115,19 @@ impl<S: Stream<Item = Result<Outbound, Status>> + Unpin> http_body::Body for Res
         let Some(messages) = &mut this.messages else { return Poll::Ready(None) };
         let frame = loop {
             if let Some(pieces) = &mut this.pieces {
-                (this.meanwhile)(messages, cx);
+                messages.poll_meanwhile(cx);
                 match ready!(pieces.poll_next_unpin(cx)) {
                     Some(piece) => break Ok(Frame::data(piece)),
                     None => this.pieces = None,
                 }
             }
-            match ready!(messages.poll_next_unpin(cx)) {
-                Some(Ok(Outbound::Whole(message))) => break Ok(Frame::data(message)),
-                Some(Ok(Outbound::Large(message))) => {
+            match ready!(messages.poll_next(cx)) {
+                Some(Ok(Outbound::Network(Encoded::Whole(message)))) => break Ok(Frame::data(message)),
+                Some(Ok(Outbound::Network(Encoded::Large(message)))) => {
                     this.pieces = Some(message.into_pieces().flatten_stream().boxed());
+                }
+                Some(Ok(Outbound::Local(_))) => {
+                    unreachable!("the link of a call over the network encodes its responses")
                 }
                 Some(Err(status)) => {
                     this.messages = None;

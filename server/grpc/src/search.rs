@@ -11,7 +11,9 @@ use quorate_types::{Reply, Search, Tag, TenantName, TreeNode};
 
 use super::convert::{self, Refusal};
 use super::exchange::{Flow, StreamHandler};
+use super::link::Link;
 use super::options::Call;
+use super::responses::Outbound;
 use super::tree;
 
 /// Default number of matches.
@@ -79,6 +81,10 @@ impl StreamHandler for SearchStream {
         (response.zxid, response.truncated) = (zxid.0, truncated);
         response.matches.extend(matches);
         if truncated { ControlFlow::Break(Ok(())) } else { ControlFlow::Continue(()) }
+    }
+
+    fn prepare(response: v1::SearchResponse, link: &mut Link) -> Outbound {
+        link.prepare(response)
     }
 
     fn next_response(&mut self, header: impl FnOnce() -> v1::ReplyHeader) -> Option<v1::SearchResponse> {

@@ -1,35 +1,33 @@
 //! `SessionService`: sessions, and the Channel.
 
-use http::Response;
+use quorate_proto::rpc::SessionMethod;
 use quorate_proto::v1;
 use quorate_replica::Order;
 use quorate_types::{Code, Error, LocalOp, SessionSecret, Update};
-use tonic::body::Body;
 
 use super::channel::Channel;
 use super::convert::{self, ParsedRequest, Refusal, response};
+use super::incoming_call::IncomingCall;
 use super::keep_alive::KeepAlive;
-use super::route::IncomingCall;
+use super::responses::Answer;
 
 /// Default session timeout.
 const TIMEOUT_MS_DEFAULT: u32 = 30_000;
 
-/// Returns `None` for an unknown method.
-pub(super) async fn serve(method: &str, call: IncomingCall<'_>) -> Option<Response<Body>> {
-    Some(match method {
-        "Open" => call.request(open, response::open).await,
-        "Close" => call.request(close, response::close).await,
-        "Touch" => call.request(touch_once, response::touch).await,
-        "ListSessions" => call.request(convert::list_sessions, convert::list_sessions_response).await,
-        "EndSession" => call.request(convert::end_session, convert::end_session_response).await,
-        "KeepAlive" => call.exchange(Order::Fifo, KeepAlive::new),
-        "Channel" => {
+pub(super) async fn serve(method: SessionMethod, call: IncomingCall<'_>) -> Answer {
+    match method {
+        SessionMethod::Open => call.request(open, response::open).await,
+        SessionMethod::Close => call.request(close, response::close).await,
+        SessionMethod::Touch => call.request(touch_once, response::touch).await,
+        SessionMethod::ListSessions => call.request(convert::list_sessions, convert::list_sessions_response).await,
+        SessionMethod::EndSession => call.request(convert::end_session, convert::end_session_response).await,
+        SessionMethod::KeepAlive => call.exchange(Order::Fifo, KeepAlive::new),
+        SessionMethod::Channel => {
             let handles = &call.router.handles;
             let order = if call.headers.contains_key("quorate-unordered") { Order::None } else { Order::Fifo };
             call.exchange(order, |call| Channel::new(call, order, handles))
         }
-        _ => return None,
-    })
+    }
 }
 
 pub(super) fn open(request: v1::OpenRequest) -> Result<ParsedRequest, Refusal> {

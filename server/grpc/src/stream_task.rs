@@ -17,7 +17,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use quorate_net::connections::connection::Connection;
 use quorate_net::connections::time_shared;
-use quorate_net::flow::Account;
 use tokio_util::sync::WaitForCancellationFutureOwned;
 
 /// Time in which a socket that is read takes the frame before a reset.
@@ -32,7 +31,6 @@ struct Closer {
     connection: Connection,
     stream: Connection,
     is_relayed: bool,
-    reads_ahead: bool,
     closed: Pin<Box<WaitForCancellationFutureOwned>>,
     /// Each piece has a reference.
     pieces: Arc<()>,
@@ -69,14 +67,7 @@ impl Closer {
     fn new(connection: &Connection) -> Closer {
         let stream = Connection::new(connection.peer(), connection.token());
         let closed = Box::pin(stream.token().clone().cancelled_owned());
-        Closer {
-            connection: connection.clone(),
-            stream,
-            is_relayed: false,
-            reads_ahead: false,
-            closed,
-            pieces: Arc::default(),
-        }
+        Closer { connection: connection.clone(), stream, is_relayed: false, closed, pieces: Arc::default() }
     }
 
     /// Looks after the pieces that outlive the task.
@@ -99,18 +90,10 @@ impl Closer {
 }
 
 /// Notes that a gateway relays the present call, which has just begun.
-pub(super) fn relay(connection: &Connection, path: &str) {
-    // These cannot resume after a reset, and nothing piles up for them while they pause.
-    let reads_ahead = matches!(path.rsplit('/').next(), Some("StreamTree" | "Search" | "Snapshot"));
-    let relayed = Closer { is_relayed: true, reads_ahead, ..Closer::new(connection) };
+pub(super) fn relay(connection: &Connection) {
+    let relayed = Closer { is_relayed: true, ..Closer::new(connection) };
     // HTTP/1 has no streams.
     let _ = CLOSER.try_with(|closer| closer.replace(Some(relayed)));
-}
-
-/// Tells the account of the present call whether a gateway reads it ahead of its client.
-pub(super) fn describe_reader(account: &Account) {
-    let reads_ahead = CLOSER.try_with(|closer| closer.borrow().as_ref().is_some_and(|closer| closer.reads_ahead));
-    account.set_reads_ahead(reads_ahead.unwrap_or(false));
 }
 
 /// Returns the part of `connection` that the present call has to itself: its stream, or all of it with HTTP/1.

@@ -1,50 +1,48 @@
 //! `TakeoverService`: the phases of taking over a ZooKeeper ensemble, for operators.
 
-use http::Response;
+use quorate_proto::rpc::TakeoverMethod;
 use quorate_proto::v1;
 use quorate_types::takeover::{Comparison, Phase, Relays, Source, SourceState, Switch};
 use quorate_types::{Reply, TakeoverRequest, TakeoverStatus};
-use tonic::body::Body;
 
 use super::convert::{ParsedRequest, Refusal, parse_server_id};
-use super::route::IncomingCall;
+use super::incoming_call::IncomingCall;
+use super::responses::Answer;
 
 /// Longest time for which an operator may let clients wait. Their sessions would expire in ZooKeeper meanwhile.
 const ABORT_AFTER_MS_MAX: u32 = 60_000;
 
-/// Returns `None` for an unknown method.
-pub(super) async fn serve(method: &str, call: IncomingCall<'_>) -> Option<Response<Body>> {
-    Some(match method {
-        "GetTakeover" => {
+pub(super) async fn serve(method: TakeoverMethod, call: IncomingCall<'_>) -> Answer {
+    match method {
+        TakeoverMethod::GetTakeover => {
             call.request(
                 |v1::GetTakeoverRequest {}| parsed(TakeoverRequest::Status),
                 |reply, _, header| Some(v1::GetTakeoverResponse { header, takeover: Some(describe(reply)?.0) }),
             )
             .await
         }
-        "TakeOver" => {
+        TakeoverMethod::TakeOver => {
             call.request(switch, |reply, _, header| {
                 let (takeover, paused_ms) = describe(reply)?;
                 Some(v1::TakeOverResponse { header, takeover: Some(takeover), paused_ms })
             })
             .await
         }
-        "ReturnToZooKeeper" => {
+        TakeoverMethod::ReturnToZooKeeper => {
             call.request(
                 |v1::ReturnToZooKeeperRequest {}| parsed(TakeoverRequest::Back),
                 |reply, _, header| Some(v1::ReturnToZooKeeperResponse { header, takeover: Some(describe(reply)?.0) }),
             )
             .await
         }
-        "EndTakeover" => {
+        TakeoverMethod::EndTakeover => {
             call.request(
                 |v1::EndTakeoverRequest { force }| parsed(TakeoverRequest::End { is_forced: force }),
                 |reply, _, header| Some(v1::EndTakeoverResponse { header, takeover: Some(describe(reply)?.0) }),
             )
             .await
         }
-        _ => return None,
-    })
+    }
 }
 
 #[expect(clippy::unnecessary_wraps, reason = "the result of a conversion")]

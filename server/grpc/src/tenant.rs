@@ -2,26 +2,25 @@
 
 use std::sync::Arc;
 
-use http::Response;
-use prost::{Message, Name};
+use quorate_proto::rpc::{RequestMessage, TenantMethod};
 use quorate_proto::v1;
 use quorate_runtime::handles::Handles;
 use quorate_types::{Caller, LocalOp, Reply, Request, Scopes, TenantChange, TenantName, TenantQuery, Update};
 use tonic::Status;
-use tonic::body::Body;
 
 use super::convert::{self, ParsedRequest, Refusal, ReplyContext};
 use super::error::{self, Idempotency};
+use super::incoming_call::IncomingCall;
 use super::options::Call;
-use super::route::{self, IncomingCall};
+use super::responses::Answer;
+use super::route;
 
-/// Returns `None` for an unknown method.
-pub(super) async fn serve(method: &str, call: IncomingCall<'_>) -> Option<Response<Body>> {
+pub(super) async fn serve(method: TenantMethod, call: IncomingCall<'_>) -> Answer {
     if call.router.authenticator.is_none() {
-        return Some(error::tenants_unsupported().into_http());
+        return Err(error::tenants_unsupported());
     }
-    Some(match method {
-        "CreateTenant" => {
+    match method {
+        TenantMethod::CreateTenant => {
             let auth_file = call.router.auth_file();
             let response = move |v1::GetTenantResponse { header, tenant }| {
                 let name = tenant.as_ref().and_then(|tenant| TenantName::new(&tenant.name).ok());
@@ -30,28 +29,23 @@ pub(super) async fn serve(method: &str, call: IncomingCall<'_>) -> Option<Respon
             };
             change(call, convert::create_tenant, response).await
         }
-        "GetTenant" => request(call, convert::get_tenant, convert::get_tenant_response).await,
-        "ListTenants" => call.request(convert::list_tenants, convert::list_tenants_response).await,
-        "UpdateTenant" => {
+        TenantMethod::GetTenant => request(call, convert::get_tenant, convert::get_tenant_response).await,
+        TenantMethod::ListTenants => call.request(convert::list_tenants, convert::list_tenants_response).await,
+        TenantMethod::UpdateTenant => {
             let response = |v1::GetTenantResponse { header, tenant }| v1::UpdateTenantResponse { header, tenant };
             change(call, convert::update_tenant, response).await
         }
-        "DeleteTenant" => call.request(convert::delete_tenant, convert::delete_tenant_response).await,
-        "RevokeTokens" => request(call, convert::revoke_tokens, convert::revoke_tokens_response).await,
-        _ => return None,
-    })
+        TenantMethod::DeleteTenant => call.request(convert::delete_tenant, convert::delete_tenant_response).await,
+        TenantMethod::RevokeTokens => request(call, convert::revoke_tokens, convert::revoke_tokens_response).await,
+    }
 }
 
 /// As [`IncomingCall::request`]. `convert` also gets the caller's own tenant.
-async fn request<Q, R>(
+async fn request<Q: RequestMessage>(
     incoming: IncomingCall<'_>,
     convert: fn(Q, Option<&TenantName>) -> Result<ParsedRequest, Refusal>,
-    convert_reply: fn(Reply, &ReplyContext, Option<v1::ReplyHeader>) -> Option<R>,
-) -> Response<Body>
-where
-    Q: Name + Default + 'static,
-    R: Message + 'static,
-{
+    convert_reply: fn(Reply, &ReplyContext, Option<v1::ReplyHeader>) -> Option<Q::Response>,
+) -> Answer {
     let handles = Arc::clone(&incoming.router.handles);
     let handler = async move |call: Call, request: Q| {
         let parsed = convert(request, call.caller.tenant.as_ref());
@@ -61,15 +55,11 @@ where
 }
 
 /// Changes a tenant, and responds with its new state.
-async fn change<Q, R>(
+async fn change<Q: RequestMessage>(
     incoming: IncomingCall<'_>,
     convert: fn(Q) -> Result<(TenantName, TenantChange), Refusal>,
-    response: impl FnOnce(v1::GetTenantResponse) -> R + Send + 'static,
-) -> Response<Body>
-where
-    Q: Name + Default + 'static,
-    R: Message + 'static,
-{
+    response: impl FnOnce(v1::GetTenantResponse) -> Q::Response + Send + 'static,
+) -> Answer {
     let handles = Arc::clone(&incoming.router.handles);
     let handler = async move |call: Call, request: Q| {
         let (name, change) = convert(request).map_err(|refusal| error::refused(&refusal))?;

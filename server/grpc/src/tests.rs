@@ -5,6 +5,7 @@ mod cluster;
 mod credentials;
 mod flow;
 mod limits;
+mod local;
 mod mock_driver;
 mod restore;
 mod streams;

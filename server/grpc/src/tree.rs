@@ -12,7 +12,9 @@ use tonic::Status;
 use super::convert::{self, Refusal};
 use super::error::{self, Idempotency};
 use super::exchange::{Flow, StreamHandler};
+use super::link::Link;
 use super::options::Call;
+use super::responses::Outbound;
 
 pub(super) struct TreeStream {
     tenant: Option<TenantName>,
@@ -61,6 +63,10 @@ impl StreamHandler for TreeStream {
         self.zxid = zxid;
         self.nodes.get_or_insert_default().extend(nodes);
         ControlFlow::Continue(())
+    }
+
+    fn prepare(response: v1::StreamTreeResponse, link: &mut Link) -> Outbound {
+        link.prepare(response)
     }
 
     fn next_response(&mut self, header: impl FnOnce() -> v1::ReplyHeader) -> Option<v1::StreamTreeResponse> {

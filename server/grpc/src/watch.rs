@@ -3,7 +3,7 @@
 use std::collections::{HashSet, VecDeque};
 use std::ops::ControlFlow;
 
-use http::Response;
+use quorate_proto::rpc::WatchMethod;
 use quorate_proto::v1;
 use quorate_proto::v1::watch_request::Action;
 use quorate_replica::{Delivery, Order, WatchItem};
@@ -11,16 +11,15 @@ use quorate_runtime::poll_sender::Outgoing;
 use quorate_runtime::published::Published;
 use quorate_types::contender::Contender;
 use quorate_types::{Code, Request, Tag, TenantName, WatchId};
-use tonic::body::Body;
 
 use super::codec::LIST_ELEMENTS_MAX;
 use super::convert::{self, Refusal};
 use super::error;
 use super::exchange::{Flow, StreamHandler};
+use super::incoming_call::IncomingCall;
 use super::link::Link;
 use super::options::Call;
-use super::response_body::Outbound;
-use super::route::IncomingCall;
+use super::responses::{Answer, Outbound};
 use super::seat::{self, Purpose};
 use super::watch_response::{Item, WatchIdEncoder, WatchResponse};
 use super::watch_tracker::WatchTracker;
@@ -29,13 +28,11 @@ use super::watch_tracker::WatchTracker;
 /// malformed requests could fill the memory without this limit.
 const UNSENT_MAX: usize = 1_024;
 
-/// Returns `None` for an unknown method.
-pub(super) async fn serve(method: &str, call: IncomingCall<'_>) -> Option<Response<Body>> {
-    Some(match method {
-        "Watch" => call.exchange(Order::None, Watch::new),
-        "Subscribe" => call.subscribe(begin).await,
-        _ => return None,
-    })
+pub(super) async fn serve(method: WatchMethod, call: IncomingCall<'_>) -> Answer {
+    match method {
+        WatchMethod::Watch => call.exchange(Order::None, Watch::new),
+        WatchMethod::Subscribe => call.subscribe(begin).await,
+    }
 }
 
 /// The watches of a stream, and their unsent items.
@@ -238,7 +235,7 @@ impl StreamHandler for Watch {
     }
 
     fn prepare(response: WatchResponse, link: &mut Link) -> Outbound {
-        response.prepare(link)
+        response.prepare(link, |header, items| v1::WatchResponse { header, items })
     }
 
     fn is_finished(&self) -> bool {
@@ -293,7 +290,7 @@ impl StreamHandler for Subscription {
     }
 
     fn prepare(response: WatchResponse, link: &mut Link) -> Outbound {
-        response.prepare(link)
+        response.prepare(link, |header, items| v1::SubscribeResponse { header, items })
     }
 
     fn is_finished(&self) -> bool {

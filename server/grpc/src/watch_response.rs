@@ -6,12 +6,13 @@
 
 use bytes::Bytes;
 use prost::Message;
+use quorate_proto::rpc::ResponseMessage;
 use quorate_proto::v1;
 use quorate_types::WatchId;
 
 use super::link::Link;
 use super::parts::is_shared;
-use super::response_body::Outbound;
+use super::responses::Outbound;
 
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct WatchResponse {
@@ -32,16 +33,22 @@ pub(super) struct Item {
 }
 
 impl WatchResponse {
-    /// Only the generated type can be handed over, or share its values.
-    pub(super) fn prepare(self, link: &mut Link) -> Outbound {
-        if matches!(link, Link::Network(_)) && !self.items.iter().any(Item::has_shared_value) {
-            return link.prepare(self);
+    /// Only a generated type can go to the gateway of this process, or share its values. `generated` makes one.
+    pub(super) fn prepare<R: ResponseMessage>(
+        self,
+        link: &mut Link,
+        generated: fn(Option<v1::ReplyHeader>, Vec<v1::WatchItem>) -> R,
+    ) -> Outbound {
+        if let Link::Network(link) = link
+            && !self.items.iter().any(Item::has_shared_value)
+        {
+            return Outbound::Network(link.encode_by_copy(self));
         }
         let items = self.items.into_iter().map(|Item { mut watch_ids, item }| {
             let next = || (!watch_ids.is_empty()).then(|| prost::encoding::decode_varint(&mut watch_ids))?.ok();
             v1::WatchItem { watch_ids: std::iter::from_fn(next).collect(), item }
         });
-        link.prepare(v1::WatchResponse { header: self.header, items: items.collect() })
+        link.prepare(generated(self.header, items.collect()))
     }
 }
 

@@ -20,7 +20,8 @@ use tonic_web::GrpcWebLayer;
 use tower::{Layer, ServiceExt};
 
 use super::drain_on_drop::{DRAINED_BYTES_MAX, DrainOnDrop};
-use super::route::{IncomingBody, Router};
+use super::network_call::{self, IncomingBody};
+use super::route::Router;
 
 /// Content types of gRPC-Web: binary, or base64 for clients that can only receive text.
 const CONTENT_TYPES: [&[u8]; 4] = [
@@ -89,7 +90,7 @@ async fn respond(router: &Router, request: Request<DrainOnDrop>) -> Response<Bod
 async fn translate(router: Router, request: Request<DrainOnDrop>) -> Response<Body> {
     let call = move |request: Request<Body>| {
         let router = router.clone();
-        async move { Ok::<_, Infallible>(router.call(request.map(IncomingBody::Boxed)).await) }
+        async move { Ok::<_, Infallible>(network_call::call(&router, request.map(IncomingBody::Boxed)).await) }
     };
     match GrpcWebLayer::new().layer(tower::util::service_fn(call)).oneshot(request).await {
         Ok(response) => response,

@@ -1,34 +1,32 @@
 //! `ZnodeService`: reads and changes of the tree.
 
-use http::Response;
-use tonic::body::Body;
+use quorate_proto::rpc::ZnodeMethod;
 
 use super::convert::{self, response};
-use super::route::IncomingCall;
+use super::incoming_call::IncomingCall;
+use super::responses::Answer;
 use super::{explanation, search, tree};
 
-/// Returns `None` for an unknown method.
-pub(super) async fn serve(method: &str, call: IncomingCall<'_>) -> Option<Response<Body>> {
-    Some(match method {
-        "Create" => call.request(convert::create, response::create).await,
-        "Get" => call.request(convert::get, response::get).await,
-        "Exists" => call.request(convert::exists, response::exists).await,
-        "SetData" => call.request(convert::set_data, response::set_data).await,
-        "Delete" => call.request(convert::delete, response::delete).await,
-        "ListChildren" => call.request(convert::list_children, response::list_children).await,
-        "StreamTree" => call.subscribe(tree::begin).await,
-        "Search" => call.subscribe(search::begin).await,
-        "ListChanges" => call.request(convert::list_changes, response::list_changes).await,
-        "GetAcl" => call.request(convert::get_acl, response::get_acl).await,
-        "SetAcl" => call.request(convert::set_acl, response::set_acl).await,
-        "Multi" => call.request(convert::multi, response::multi).await,
-        "MultiRead" => call.request(convert::multi_read, response::multi_read).await,
-        "Sync" => call.request(convert::sync, response::sync).await,
-        "GetEphemerals" => call.request(convert::get_ephemerals, response::get_ephemerals).await,
-        "CheckAccess" => call.request(convert::check_access, response::check_access).await,
-        "ExplainAccess" => Box::pin(explanation::serve(call)).await,
-        "CountDescendants" => call.request(convert::count_descendants, response::count_descendants).await,
-        "GetSize" => call.request(convert::get_size, response::get_size).await,
-        _ => return None,
-    })
+pub(super) async fn serve(method: ZnodeMethod, call: IncomingCall<'_>) -> Answer {
+    match method {
+        ZnodeMethod::Create => call.request(convert::create, response::create).await,
+        ZnodeMethod::Get => call.request(convert::get, response::get).await,
+        ZnodeMethod::Exists => call.request(convert::exists, response::exists).await,
+        ZnodeMethod::SetData => call.request(convert::set_data, response::set_data).await,
+        ZnodeMethod::Delete => call.request(convert::delete, response::delete).await,
+        ZnodeMethod::ListChildren => call.request(convert::list_children, response::list_children).await,
+        ZnodeMethod::StreamTree => call.subscribe(tree::begin).await,
+        ZnodeMethod::Search => call.subscribe(search::begin).await,
+        ZnodeMethod::ListChanges => call.request(convert::list_changes, response::list_changes).await,
+        ZnodeMethod::GetAcl => call.request(convert::get_acl, response::get_acl).await,
+        ZnodeMethod::SetAcl => call.request(convert::set_acl, response::set_acl).await,
+        ZnodeMethod::Multi => call.request(convert::multi, response::multi).await,
+        ZnodeMethod::MultiRead => call.request(convert::multi_read, response::multi_read).await,
+        ZnodeMethod::Sync => call.request(convert::sync, response::sync).await,
+        ZnodeMethod::GetEphemerals => call.request(convert::get_ephemerals, response::get_ephemerals).await,
+        ZnodeMethod::CheckAccess => call.request(convert::check_access, response::check_access).await,
+        ZnodeMethod::ExplainAccess => Box::pin(explanation::serve(call)).await,
+        ZnodeMethod::CountDescendants => call.request(convert::count_descendants, response::count_descendants).await,
+        ZnodeMethod::GetSize => call.request(convert::get_size, response::get_size).await,
+    }
 }

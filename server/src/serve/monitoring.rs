@@ -13,7 +13,7 @@ use axum::http::{HeaderValue, StatusCode, Version};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use axum::{Router, routing};
-use quorate_client::Client;
+use quorate_client::Builder;
 use quorate_gateway::{Exposition, Origins};
 use quorate_net::connections::listener;
 use quorate_server::admin;
@@ -82,7 +82,7 @@ impl Listeners {
     pub(super) fn serve(
         self,
         server: &Server,
-        client: &Client,
+        client: &Builder,
         gateway: &quorate_gateway::Config,
     ) -> impl Future<Output = ()> + use<> {
         let (inbox, metrics) = (server.handles().inbox.clone(), server.handles().metrics.clone());
@@ -129,7 +129,7 @@ async fn serve_routes(
     }
 }
 
-fn health_routes(server: &Server, client: Client, config: quorate_gateway::Config) -> Router {
+fn health_routes(server: &Server, client: Builder, config: quorate_gateway::Config) -> Router {
     let http = quorate_gateway::router(client, config).layer(middleware::from_fn(serve_health_path));
     http.merge(quorate_grpc::health_routes(server.handles().clone()))
 }

@@ -6,7 +6,7 @@ use bytes::{Buf as _, Bytes, BytesMut};
 use h2::server::SendResponse;
 use h2::{Reason, RecvStream, SendStream};
 use http::{HeaderMap, Request, Response};
-use quorate_proto::framing::PREFIX_BYTES;
+use quorate_proto::rpc::framing::PREFIX_BYTES;
 use quorate_tests::harness::http2;
 use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;

@@ -9,7 +9,8 @@ use futures_util::future::try_join_all;
 use h2::client::{Builder, ResponseFuture, SendRequest};
 use prost::Message;
 use quorate_client::{Client, Error};
-use quorate_proto::{framing, v1};
+use quorate_proto::rpc::framing;
+use quorate_proto::v1;
 use quorate_tests::harness::{Server, http2, strict, wait};
 
 use super::stage::{Stage, check_memory, start_with_tenants};

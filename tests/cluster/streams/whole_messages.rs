@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use http::{Method, StatusCode};
-use quorate_proto::framing;
+use quorate_proto::rpc::framing;
 use quorate_proto::v1::{self, znode_service_client::ZnodeServiceClient};
 use quorate_tests::harness::{Ensemble, Server, ServerOptions, http2, wait};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};

@@ -8,11 +8,11 @@ use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, TryFutureExt as _};
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
+use quorate_proto::rpc::transport::Transport;
 use tokio::time::Instant;
 use tonic::transport::{Channel, Endpoint};
 
 use super::address::{is_exposed, parse_address};
-use super::authorized_channel::InProcess;
 use super::connector::{Connector, Io};
 use super::handshake_probe::HandshakeProbe;
 use super::intake::Intake;
@@ -59,8 +59,9 @@ pub(crate) struct Dialer {
     /// Whether no address may overtake the one before it.
     pub(super) is_in_order: bool,
     connector: Connector,
-    pub(super) in_process: Option<InProcess>,
-    pub(super) intake: Arc<OnceLock<Arc<dyn Intake>>>,
+    /// Takes the place of all connections.
+    pub(super) in_process: Option<Arc<dyn Transport>>,
+    pub(super) intake: Option<Arc<dyn Intake>>,
     is_for_watches: bool,
     /// Settings of encrypted connections. If set, addresses without a scheme use TLS.
     tls: Option<Tls>,
@@ -81,7 +82,7 @@ impl Dialer {
             is_in_order: false,
             connector,
             in_process: None,
-            intake: Arc::default(),
+            intake: None,
             is_for_watches: false,
             tls,
             needs_token_support: false,
@@ -92,8 +93,12 @@ impl Dialer {
         Dialer { is_in_order, ..self }
     }
 
-    pub(crate) fn with_in_process(self, in_process: Option<InProcess>) -> Dialer {
+    pub(crate) fn with_in_process(self, in_process: Option<Arc<dyn Transport>>) -> Dialer {
         Dialer { in_process, ..self }
+    }
+
+    pub(crate) fn with_intake(self, intake: Option<Arc<dyn Intake>>) -> Dialer {
+        Dialer { intake, ..self }
     }
 
     pub(crate) fn for_watches(&self) -> Dialer {
@@ -173,7 +178,7 @@ impl Dialer {
             let io = once.lock().take();
             async move { io.map(TokioIo::new).ok_or_else(|| io::Error::from(io::ErrorKind::NotConnected)) }
         });
-        let is_narrow = self.is_for_watches && self.intake.get().is_some();
+        let is_narrow = self.is_for_watches && self.intake.is_some();
         // The stream has its TLS already. If another crate enables tonic's own, that would claim an endpoint with https.
         let endpoint = Endpoint::from_shared(format!("http://{host_and_port}"))?
             .origin(format!("{scheme}://{host_and_port}").parse()?)

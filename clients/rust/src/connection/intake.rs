@@ -1,13 +1,10 @@
 //! `Intake`: lets a gateway limit the memory of what it receives from the servers.
 
-use std::any::Any;
 use std::fmt;
-use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-
-use crate::Client;
+use quorate_proto::rpc::Response;
 
 /// Longer messages have to be admitted. A server combines small events up to this length.
 pub(super) const UNADMITTED_BYTES_MAX: usize = 64 * 1024;
@@ -33,8 +30,8 @@ pub trait Intake: Send + Sync + 'static {
 
 impl dyn Intake {
     /// Replaces all values, so that none keeps the memory of the whole message.
-    pub(super) fn take_values(&self, message: &mut dyn Any) {
-        quorate_proto::values::for_each(message, &mut |value| {
+    pub(super) fn take_values(&self, response: &mut Response) {
+        response.visit_values(&mut |value| {
             *value = if value.len() < SHARED_BYTES_MIN { Bytes::copy_from_slice(value) } else { self.share(value) };
         });
     }
@@ -43,13 +40,5 @@ impl dyn Intake {
 impl fmt::Debug for dyn Intake {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Intake")
-    }
-}
-
-impl Client {
-    /// Sets the intake of all clients that come from the same builder, unless they have one.
-    #[doc(hidden)]
-    pub fn set_intake(&self, intake: Arc<dyn Intake>) {
-        self.core.call_connections().dialer.intake.get_or_init(|| intake);
     }
 }

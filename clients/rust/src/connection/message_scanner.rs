@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_proto::framing::PREFIX_BYTES;
+use quorate_proto::rpc::framing::PREFIX_BYTES;
 use tokio::time::Instant;
 
 /// The layout of frames (RFC 9113, sections 4.1 and 6).

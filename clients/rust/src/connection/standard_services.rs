@@ -3,6 +3,7 @@
 
 use bytes::{Buf as _, BufMut as _, Bytes};
 use futures_util::future::BoxFuture;
+use quorate_proto::rpc::transport::HealthCheck;
 use tonic::client::Grpc;
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::codegen::http::uri::PathAndQuery;
@@ -30,10 +31,7 @@ impl Client {
     /// # Errors
     /// See [`Error`].
     pub async fn is_serving(&self) -> Result<bool, Error> {
-        let deadline = self.core.deadline(None);
-        let connection = self.core.connection(deadline).await?;
-        let reply = check_health(connection.unauthorized_channel());
-        self.core.await_reply(deadline, &connection, reply).await
+        self.check_health(HealthCheck::Writes).await
     }
 
     /// Whether the connected server answers reads with [`crate::Consistency::Local`]. This needs no permission.
@@ -41,16 +39,23 @@ impl Client {
     /// # Errors
     /// See [`Error`]. Older servers do not know this check.
     pub async fn serves_local_reads(&self) -> Result<bool, Error> {
+        self.check_health(HealthCheck::LocalReads).await
+    }
+
+    async fn check_health(&self, check: HealthCheck) -> Result<bool, Error> {
         let deadline = self.core.deadline(None);
         let connection = self.core.connection(deadline).await?;
-        let reply = call(connection.unauthorized_channel(), HEALTH_PATH, LOCAL_HEALTH_REQUEST);
-        Ok(**self.core.await_reply(deadline, &connection, reply).await?.get_ref() == SERVING)
+        self.core.await_reply(deadline, &connection, connection.transport.check_health(check)).await
     }
 }
 
-/// Asks a server whether it accepts writes.
-pub(crate) async fn check_health(channel: Channel) -> Result<bool, Status> {
-    let response = call(channel, HEALTH_PATH, HEALTH_REQUEST).await?;
+/// Asks a server whether it serves these requests.
+pub(crate) async fn check_health(channel: Channel, check: HealthCheck) -> Result<bool, Status> {
+    let request = match check {
+        HealthCheck::Writes => HEALTH_REQUEST,
+        HealthCheck::LocalReads => LOCAL_HEALTH_REQUEST,
+    };
+    let response = call(channel, HEALTH_PATH, request).await?;
     Ok(**response.get_ref() == SERVING)
 }
 

@@ -101,7 +101,8 @@ impl Client {
         let (request_id, is_repeatable) = match operation::options_mut(&mut operation) {
             Some(slot) => {
                 *slot = self.wire_options(options);
-                let new_guard = if self.core.is_gateway() { RequestIdGuard::with_spares } else { RequestIdGuard::new };
+                let new_guard =
+                    if self.core.has_independent_calls { RequestIdGuard::with_spares } else { RequestIdGuard::new };
                 let request_id = self.request_ids().filter(|_| needs_request_id).map(new_guard);
                 let is_repeatable = !is_write || has_own_request_id || request_id.is_some();
                 (request_id, is_repeatable)
@@ -192,7 +193,11 @@ impl Client {
     fn channel_for(&self, request: &mut Request, failures: u32) -> Option<&Channel> {
         match &self.transport {
             CallTransport::Unary => None,
-            CallTransport::Channels(_) if self.core.is_gateway() && !self.may_share_channel(request, failures) => None,
+            CallTransport::Channels(_)
+                if self.core.has_independent_calls && !self.may_share_channel(request, failures) =>
+            {
+                None
+            }
             CallTransport::Channels(channels) => {
                 let channels = channels.get_or_init(|| self.core.new_channels());
                 Some(if request.is_write {
@@ -209,11 +214,10 @@ impl Client {
         }
     }
 
-    /// Whether a gateway may put this attempt on a Channel. Its requests come from callers that know nothing of each
-    /// other, and none may fail because of another. But an error can end a whole Channel, and a request that waits at
-    /// the server holds up those behind it. So a Channel gets only first attempts that can be repeated and need not
-    /// wait. If it ends, each request is repeated as a call of its own, where an error hits only the request that
-    /// causes it.
+    /// Whether a client with independent calls, such as a gateway, may put this attempt on a Channel. None of its
+    /// requests may fail because of another. But an error can end a whole Channel, and a request that waits at the
+    /// server holds up those behind it. So a Channel gets only first attempts that can be repeated and need not wait.
+    /// If it ends, each request is repeated as a call of its own, where an error hits only the request that causes it.
     fn may_share_channel(&self, request: &mut Request, failures: u32) -> bool {
         let operation = &mut request.operation;
         // Keep-alives have a Channel to themselves. Each call of its own would count as a stream of the caller's
@@ -258,13 +262,13 @@ impl Client {
             self.core.stall_timeout
         };
         let sent_at = Instant::now();
-        let call = |channel| {
+        let call = |transport| {
             let remaining = deadline.saturating_duration_since(Instant::now());
             let transfers = &connection.transfers;
             let connections = self.core.call_connections();
             let mut operation = operation.clone();
             operation::state_doubt(&mut operation, began, in_doubt);
-            let call = unary::call(connections, &connection, channel, operation, remaining);
+            let call = unary::call(connections, &connection, transport, operation, remaining);
             async move {
                 match timeout_at(deadline, transfers.unless_stalled(Instant::now(), stall_timeout, call)).await {
                     Ok(Some(outcome)) => outcome.map_err(Error::from),

@@ -7,7 +7,7 @@ use quorate_proto::v1;
 use tokio::time::Instant;
 
 use super::status::Status;
-use crate::connection::streaming::unary;
+use crate::connection::authorized_transport::AuthorizedTransport;
 use crate::core::Core;
 use crate::{Caller, Client, Digest, Error, MemberSpec, Members, Reconfigured, WhoAmI};
 
@@ -241,9 +241,9 @@ async fn call<O: wire::ClusterOperation>(
 ) -> Result<O::Response, Error> {
     let deadline = core.deadline(timeout);
     let connection = core.connection(deadline).await?;
-    let call = |channel| {
+    let call = |transport: AuthorizedTransport| {
         let remaining = deadline.saturating_duration_since(Instant::now());
-        let call = unary(channel, O::PATH, remaining, operation.clone().into_request());
+        let call = transport.unary(remaining, operation.clone().into_request());
         core.await_reply(deadline, &connection, call)
     };
     let reply = core.call_with_token(deadline, &connection, call).await;
@@ -306,17 +306,16 @@ pub struct GetCaller;
 
 /// Seals the operations, since their conversion to the protocol is not part of the API.
 mod wire {
-    use prost::Message;
+    use quorate_proto::rpc::{RequestMessage, ResponseMessage};
     use quorate_proto::v1;
 
     pub trait ClusterOperation: Clone + Send + Sync + 'static {
-        type Request: Message + 'static;
-        type Response: Message + Default + 'static;
+        type Request: RequestMessage<Response = Self::Response>;
+        type Response: ResponseMessage;
         type Output: Send;
 
         /// Whether the operation changes the ensemble.
         const WRITES: bool;
-        const PATH: &str;
 
         fn into_request(self) -> Self::Request;
 
@@ -332,7 +331,6 @@ impl wire::ClusterOperation for GetStatus {
     type Output = Status;
 
     const WRITES: bool = false;
-    const PATH: &str = "/quorate.v1.ClusterService/Status";
 
     fn into_request(self) -> v1::StatusRequest {
         v1::StatusRequest {}
@@ -353,7 +351,6 @@ impl wire::ClusterOperation for GetQuotaEnforcement {
     type Output = Option<bool>;
 
     const WRITES: bool = false;
-    const PATH: &str = "/quorate.v1.ClusterService/Status";
 
     fn into_request(self) -> v1::StatusRequest {
         v1::StatusRequest {}
@@ -374,7 +371,6 @@ impl wire::ClusterOperation for GetMembers {
     type Output = Members;
 
     const WRITES: bool = false;
-    const PATH: &str = "/quorate.v1.ClusterService/Members";
 
     fn into_request(self) -> v1::MembersRequest {
         v1::MembersRequest {}
@@ -395,7 +391,6 @@ impl wire::ClusterOperation for Reconfigure {
     type Output = Reconfigured;
 
     const WRITES: bool = true;
-    const PATH: &str = "/quorate.v1.ClusterService/Reconfigure";
 
     fn into_request(self) -> v1::ReconfigureRequest {
         use v1::reconfigure_request::Change;
@@ -421,7 +416,6 @@ impl wire::ClusterOperation for TransferLeadership {
     type Output = u32;
 
     const WRITES: bool = true;
-    const PATH: &str = "/quorate.v1.ClusterService/TransferLeadership";
 
     fn into_request(self) -> v1::TransferLeadershipRequest {
         v1::TransferLeadershipRequest { server_id: self.0 }
@@ -442,7 +436,6 @@ impl wire::ClusterOperation for ListProviders {
     type Output = Vec<v1::Provider>;
 
     const WRITES: bool = false;
-    const PATH: &str = "/quorate.v1.ClusterService/ListProviders";
 
     fn into_request(self) -> v1::ListProvidersRequest {
         v1::ListProvidersRequest {}
@@ -463,7 +456,6 @@ impl wire::ClusterOperation for GetDigest {
     type Output = Digest;
 
     const WRITES: bool = false;
-    const PATH: &str = "/quorate.v1.ClusterService/Digest";
 
     fn into_request(self) -> v1::DigestRequest {
         v1::DigestRequest {}
@@ -484,7 +476,6 @@ impl wire::ClusterOperation for GetIdentities {
     type Output = WhoAmI;
 
     const WRITES: bool = false;
-    const PATH: &str = "/quorate.v1.ClusterService/WhoAmI";
 
     fn into_request(self) -> v1::WhoAmIRequest {
         v1::WhoAmIRequest {}
@@ -505,7 +496,6 @@ impl wire::ClusterOperation for GetCaller {
     type Output = Caller;
 
     const WRITES: bool = false;
-    const PATH: &str = "/quorate.v1.ClusterService/WhoAmI";
 
     fn into_request(self) -> v1::WhoAmIRequest {
         v1::WhoAmIRequest {}

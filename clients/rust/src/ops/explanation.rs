@@ -6,8 +6,7 @@ use quorate_proto::v1;
 
 use super::rpc::{Reply, Rpc, RpcOperation};
 use crate::Client;
-use crate::connection::authorized_channel::AuthorizedChannel;
-use crate::connection::streaming::unary;
+use crate::connection::authorized_transport::AuthorizedTransport;
 use crate::transport::operation::raise_min_zxid;
 
 impl Client {
@@ -37,10 +36,9 @@ impl RpcOperation for ExplainAccess {
 
     const WRITES: bool = false;
 
-    async fn call(mut self, client: &Client, channel: AuthorizedChannel, timeout: Duration) -> Reply<Self::Output> {
+    async fn call(mut self, client: &Client, transport: AuthorizedTransport, timeout: Duration) -> Reply<Self::Output> {
         raise_min_zxid(&mut self.0.options, client.core.observed.min_zxid());
-        let response: v1::ExplainAccessResponse =
-            unary(channel, "/quorate.v1.ZnodeService/ExplainAccess", timeout, self.0).await?;
+        let response = transport.unary(timeout, self.0).await?;
         Ok((response.header, response))
     }
 }

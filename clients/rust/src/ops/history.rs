@@ -6,8 +6,7 @@ use quorate_proto::v1;
 use tonic::Status;
 
 use super::rpc::{Reply, Rpc, RpcOperation};
-use crate::connection::authorized_channel::AuthorizedChannel;
-use crate::connection::streaming;
+use crate::connection::authorized_transport::AuthorizedTransport;
 use crate::transport::operation::raise_min_zxid;
 use crate::{Author, CallOptions, Client, Event, ZnodeKind};
 
@@ -93,11 +92,10 @@ impl RpcOperation for ListChanges {
 
     const WRITES: bool = false;
 
-    async fn call(mut self, client: &Client, channel: AuthorizedChannel, timeout: Duration) -> Reply<History> {
+    async fn call(mut self, client: &Client, transport: AuthorizedTransport, timeout: Duration) -> Reply<History> {
         raise_min_zxid(&mut self.0.options, client.core.observed.min_zxid());
         let recursive = self.0.recursive;
-        let response: v1::ListChangesResponse =
-            streaming::unary(channel, "/quorate.v1.ZnodeService/ListChanges", timeout, self.0).await?;
+        let response = transport.unary(timeout, self.0).await?;
         if recursive && !response.recursive {
             return Err(Status::unimplemented("this server cannot list the changes of a subtree: update the servers"));
         }

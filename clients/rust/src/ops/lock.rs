@@ -14,7 +14,6 @@ use tokio::time::Instant;
 pub use self::acquire::{AcquireLock, Acquired};
 use self::attempts::{Attempts, Effect};
 pub use self::holders::{Holder, Holders, ObserveLock};
-use crate::connection::streaming::unary;
 use crate::{Client, Error, SessionCredential};
 
 /// Whom a contender waits for.
@@ -115,10 +114,9 @@ impl IntoFuture for HoldCall<v1::RenewRequest> {
         Box::pin(async move {
             let (started, message) = (Instant::now(), &self.message);
             let attempts = Attempts::new(&self.client, Effect::None, self.timeout);
-            let renewed = attempts.send(|channel, remaining| async move {
+            let renewed = attempts.send(|transport, remaining| async move {
                 let delay = started.elapsed();
-                let response: v1::RenewResponse =
-                    unary(channel, "/quorate.v1.LockService/Renew", remaining, message.clone()).await?;
+                let response = transport.unary(remaining, message.clone()).await?;
                 Ok((response.header, delay + Duration::from_millis(response.valid_ms.into())))
             });
             renewed.await.map(|reply| Renewed { zxid: reply.zxid, valid: reply.content })
@@ -133,9 +131,8 @@ impl IntoFuture for HoldCall<v1::ReleaseRequest> {
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
             let (attempts, message) = (Attempts::new(&self.client, Effect::Once, self.timeout), &self.message);
-            let released = attempts.send(|channel, remaining| async move {
-                let response: v1::ReleaseResponse =
-                    unary(channel, "/quorate.v1.LockService/Release", remaining, message.clone()).await?;
+            let released = attempts.send(|transport, remaining| async move {
+                let response = transport.unary(remaining, message.clone()).await?;
                 Ok((response.header, ()))
             });
             Ok(Released { zxid: released.await?.zxid })

@@ -7,8 +7,7 @@ use tonic::Code;
 
 use super::rpc::{Reply, Rpc, RpcOperation};
 use crate::Client;
-use crate::connection::authorized_channel::AuthorizedChannel;
-use crate::connection::streaming::unary;
+use crate::connection::authorized_transport::AuthorizedTransport;
 
 impl Client {
     /// Reads the figures of all servers, with their samples of the last `history`. Needs the scope `cluster:read`. If
@@ -29,8 +28,8 @@ impl RpcOperation for v1::GetLoadRequest {
 
     const WRITES: bool = false;
 
-    async fn call(self, _: &Client, channel: AuthorizedChannel, timeout: Duration) -> Reply<Self::Output> {
-        let response: v1::GetLoadResponse = unary(channel, "/quorate.v1.MonitorService/GetLoad", timeout, self).await?;
+    async fn call(self, _: &Client, transport: AuthorizedTransport, timeout: Duration) -> Reply<Self::Output> {
+        let response = transport.unary(timeout, self).await?;
         Ok((response.header, response))
     }
 }
@@ -40,10 +39,10 @@ impl RpcOperation for v1::ListServersRequest {
 
     const WRITES: bool = false;
 
-    async fn call(self, _: &Client, channel: AuthorizedChannel, timeout: Duration) -> Reply<Self::Output> {
-        let response = match unary(channel.clone(), "/quorate.v1.MonitorService/ListServers", timeout, self).await {
+    async fn call(self, _: &Client, transport: AuthorizedTransport, timeout: Duration) -> Reply<Self::Output> {
+        let response = match transport.clone().unary(timeout, self).await {
             Err(refused) if refused.code() == Code::Unimplemented => {
-                let status = unary(channel, "/quorate.v1.ClusterService/Status", timeout, v1::StatusRequest {});
+                let status = transport.unary(timeout, v1::StatusRequest {});
                 without_figures(status.await?)
             }
             response => response?,

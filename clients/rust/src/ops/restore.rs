@@ -8,7 +8,7 @@ use futures_util::{Stream, StreamExt as _, TryFutureExt as _, stream};
 use quorate_proto::v1;
 use v1::restore_request::Part;
 
-use crate::connection::streaming::{self, Responses};
+use crate::connection::responses::Responses;
 use crate::core::{Core, TIMEOUT_MAX};
 use crate::reply::header::Header;
 use crate::{Client, Error};
@@ -120,9 +120,9 @@ async fn send(
     let start_deadline = deadline.min(core.deadline(None));
     let connection = core.connection(start_deadline).await?;
     // The pieces can be read only once, so there is no second attempt with a newer token.
-    let channel = core.authorize(start_deadline, &connection).await?;
-    let call = streaming::open(channel, "/quorate.v1.ClusterService/Restore", None, requests);
-    let reply = core.await_reply(deadline, &connection, call.and_then(Responses::single::<v1::RestoreResponse>)).await;
+    let transport = core.authorize(start_deadline, &connection).await?;
+    let call = transport.open(None, Box::pin(requests));
+    let reply = core.await_reply(deadline, &connection, call.and_then(Responses::single)).await;
     let response = reply.map_err(|error| error.of_sent_write().without_unsafe_retry_delay())?;
     core.call_connections().record_header(&connection, response.header.as_ref());
     Ok(response)

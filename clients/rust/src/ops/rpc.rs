@@ -7,7 +7,7 @@ use quorate_proto::v1;
 use tokio::time::{Instant, sleep};
 use tonic::Status;
 
-use crate::connection::authorized_channel::AuthorizedChannel;
+use crate::connection::authorized_transport::AuthorizedTransport;
 use crate::core::Core;
 use crate::core::execute::wait_before_retry;
 use crate::{Client, Error, Reason};
@@ -45,7 +45,7 @@ impl<O: RpcOperation> Rpc<O> {
     /// # Errors
     /// See [`Error`].
     pub async fn send(self) -> Result<O::Output, Error> {
-        let call = |channel, remaining| self.operation.clone().call(&self.client, channel, remaining);
+        let call = |transport, remaining| self.operation.clone().call(&self.client, transport, remaining);
         let output = send(&self.client.core, self.timeout, O::WRITES, call).await;
         output.map_err(|error| self.client.root.remove_from_error(error))
     }
@@ -69,7 +69,7 @@ pub trait RpcOperation: Clone + Send + Sync + 'static {
     fn call(
         self,
         client: &Client,
-        channel: AuthorizedChannel,
+        transport: AuthorizedTransport,
         timeout: Duration,
     ) -> impl Future<Output = Reply<Self::Output>> + Send;
 }
@@ -80,7 +80,7 @@ pub(super) async fn send<T, C: Future<Output = Reply<T>>>(
     core: &Core,
     timeout: Option<Duration>,
     is_write: bool,
-    call: impl Fn(AuthorizedChannel, Duration) -> C,
+    call: impl Fn(AuthorizedTransport, Duration) -> C,
 ) -> Result<T, Error> {
     let deadline = core.deadline(timeout);
     let mut failures = 0;
@@ -102,11 +102,11 @@ async fn attempt<T, C: Future<Output = Reply<T>>>(
     core: &Core,
     deadline: Instant,
     is_write: bool,
-    call: &impl Fn(AuthorizedChannel, Duration) -> C,
+    call: &impl Fn(AuthorizedTransport, Duration) -> C,
 ) -> Result<T, Error> {
     let connection = core.connection(deadline).await?;
-    let call = |channel| {
-        core.await_reply(deadline, &connection, call(channel, deadline.saturating_duration_since(Instant::now())))
+    let call = |transport| {
+        core.await_reply(deadline, &connection, call(transport, deadline.saturating_duration_since(Instant::now())))
     };
     let reply = core.call_with_token(deadline, &connection, call).await;
     let (header, output) = reply.map_err(|error| if is_write { error.of_sent_write() } else { error })?;

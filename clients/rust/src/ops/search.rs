@@ -78,7 +78,7 @@ impl Search {
     /// See [`Error`].
     pub async fn send(self) -> Result<Matches, Error> {
         let request = |options| v1::SearchRequest { options, ..self.request.clone() };
-        Streamed::open(self.client, &self.options, "/quorate.v1.ZnodeService/Search", request).await.map(Matches)
+        Streamed::open(self.client, &self.options, request).await.map(Matches)
     }
 }
 

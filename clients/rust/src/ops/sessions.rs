@@ -6,8 +6,7 @@ use quorate_proto::v1;
 
 use super::rpc::{Reply, Rpc, RpcOperation};
 use crate::Client;
-use crate::connection::authorized_channel::AuthorizedChannel;
-use crate::connection::streaming::unary;
+use crate::connection::authorized_transport::AuthorizedTransport;
 
 impl Client {
     /// Lists a page of the open sessions, sorted by id. Needs the scope `cluster:read`; in a tenant, `tenant:admin`.
@@ -107,9 +106,8 @@ impl RpcOperation for ListSessions {
 
     const WRITES: bool = false;
 
-    async fn call(self, _: &Client, channel: AuthorizedChannel, timeout: Duration) -> Reply<SessionPage> {
-        let response: v1::ListSessionsResponse =
-            unary(channel, "/quorate.v1.SessionService/ListSessions", timeout, self.0).await?;
+    async fn call(self, _: &Client, transport: AuthorizedTransport, timeout: Duration) -> Reply<SessionPage> {
+        let response = transport.unary(timeout, self.0).await?;
         let sessions = response.sessions.into_iter().map(listed_session).collect();
         Ok((response.header, SessionPage { sessions, more: response.more, total: response.total }))
     }
@@ -120,9 +118,8 @@ impl RpcOperation for EndSession {
 
     const WRITES: bool = true;
 
-    async fn call(self, _: &Client, channel: AuthorizedChannel, timeout: Duration) -> Reply<()> {
-        let response: v1::EndSessionResponse =
-            unary(channel, "/quorate.v1.SessionService/EndSession", timeout, self.0).await?;
+    async fn call(self, _: &Client, transport: AuthorizedTransport, timeout: Duration) -> Reply<()> {
+        let response = transport.unary(timeout, self.0).await?;
         Ok((response.header, ()))
     }
 }

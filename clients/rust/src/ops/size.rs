@@ -5,8 +5,7 @@ use std::time::Duration;
 use quorate_proto::v1;
 
 use super::rpc::{Reply, Rpc, RpcOperation};
-use crate::connection::authorized_channel::AuthorizedChannel;
-use crate::connection::streaming::unary;
+use crate::connection::authorized_transport::AuthorizedTransport;
 use crate::transport::operation::raise_min_zxid;
 use crate::{CallOptions, Client};
 
@@ -93,10 +92,9 @@ impl RpcOperation for GetSize {
 
     const WRITES: bool = false;
 
-    async fn call(mut self, client: &Client, channel: AuthorizedChannel, timeout: Duration) -> Reply<SubtreeSize> {
+    async fn call(mut self, client: &Client, transport: AuthorizedTransport, timeout: Duration) -> Reply<SubtreeSize> {
         raise_min_zxid(&mut self.0.options, client.core.observed.min_zxid());
-        let v1::GetSizeResponse { header, total, unreadable, biggest } =
-            unary(channel, "/quorate.v1.ZnodeService/GetSize", timeout, self.0).await?;
+        let v1::GetSizeResponse { header, total, unreadable, biggest } = transport.unary(timeout, self.0).await?;
         let child = |v1::ChildSize { path, size, mostly_in }| ChildSize {
             path: client.root.to_client(path),
             size: Size::from_wire(size),

@@ -14,8 +14,8 @@ use v1::snapshot_response::Part;
 
 use super::rpc::{Reply, Rpc, RpcOperation};
 use crate::connection::Connection;
-use crate::connection::authorized_channel::AuthorizedChannel;
-use crate::connection::streaming::{self, Responses, unary};
+use crate::connection::authorized_transport::AuthorizedTransport;
+use crate::connection::responses::Responses;
 use crate::core::Core;
 use crate::reply::header::Header;
 use crate::transport::operation::raise_min_zxid;
@@ -56,9 +56,8 @@ impl RpcOperation for v1::ReportBackupRequest {
 
     const WRITES: bool = false;
 
-    async fn call(self, _: &Client, channel: AuthorizedChannel, timeout: Duration) -> Reply<()> {
-        let response: v1::ReportBackupResponse =
-            unary(channel, "/quorate.v1.ClusterService/ReportBackup", timeout, self).await?;
+    async fn call(self, _: &Client, transport: AuthorizedTransport, timeout: Duration) -> Reply<()> {
+        let response = transport.unary(timeout, self).await?;
         Ok((response.header, ()))
     }
 }
@@ -120,15 +119,14 @@ async fn open(
     core: &Core,
     mut request: v1::SnapshotRequest,
     timeout: Duration,
-) -> Result<(Arc<Connection>, v1::SnapshotHead, Mutex<Responses>), Error> {
+) -> Result<(Arc<Connection>, v1::SnapshotHead, Mutex<Responses<v1::SnapshotResponse>>), Error> {
     let deadline = core.deadline(Some(timeout));
     raise_min_zxid(&mut request.options, core.observed.min_zxid());
-    let start = |channel: AuthorizedChannel| {
-        let call =
-            streaming::open(channel, "/quorate.v1.ClusterService/Snapshot", None, stream::iter([request.clone()]));
+    let start = |transport: AuthorizedTransport| {
+        let call = transport.open(None, stream::iter([request.clone()]));
         async move {
             let mut stream = call.await?;
-            Ok((stream.message::<v1::SnapshotResponse>().await?, Mutex::new(stream)))
+            Ok((stream.message().await?, Mutex::new(stream)))
         }
     };
     let (connection, (first, stream)) = core.start_download(deadline, start).await?;
@@ -152,7 +150,7 @@ pub struct Snapshot {
     /// Number of znodes, including the built-in ones.
     pub znodes: u64,
     /// Never locked: it makes this stream `Sync`.
-    stream: Mutex<Responses>,
+    stream: Mutex<Responses<v1::SnapshotResponse>>,
     received_bytes: u64,
     has_ended: bool,
 }
@@ -184,7 +182,7 @@ impl Stream for Snapshot {
         if self.has_ended {
             return Poll::Ready(None);
         }
-        let next = match ready!(self.stream.get_mut().poll_message::<v1::SnapshotResponse>(context)).transpose() {
+        let next = match ready!(self.stream.get_mut().poll_message(context)).transpose() {
             Some(Ok(message)) => self.process_part(message.part),
             Some(Err(status)) => Some(Err(Error::from(status).of_download())),
             None => {

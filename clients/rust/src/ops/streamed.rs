@@ -6,16 +6,17 @@ use std::task::{Context, Poll, ready};
 
 use futures_util::stream;
 use parking_lot::Mutex;
-use prost::Message;
+use quorate_proto::rpc::{RequestMessage, ResponseMessage};
 use quorate_proto::v1;
 
 use crate::connection::Connection;
-use crate::connection::streaming::{self, Responses};
+use crate::connection::authorized_transport::AuthorizedTransport;
+use crate::connection::responses::Responses;
 use crate::transport::operation::raise_min_zxid;
 use crate::{CallOptions, Client, Error, Reason};
 
 /// A message of the stream.
-pub(super) trait Batch: Message + Default + 'static {
+pub(super) trait Batch: ResponseMessage {
     type Item: std::fmt::Debug;
 
     fn header(&self) -> Option<&v1::ReplyHeader>;
@@ -28,7 +29,7 @@ pub(super) struct Streamed<B: Batch> {
     pub(super) client: Client,
     connection: Arc<Connection>,
     /// Never locked: it makes the public streams `Sync`.
-    stream: Mutex<Responses>,
+    stream: Mutex<Responses<B>>,
     /// The last message, without its items.
     pub(super) last: B,
     /// Received items that were not returned yet.
@@ -37,22 +38,21 @@ pub(super) struct Streamed<B: Batch> {
 }
 
 impl<B: Batch> Streamed<B> {
-    /// Starts the RPC at `path`, and returns when its first message has arrived.
-    pub(super) async fn open<Q: Message + 'static>(
+    /// Starts the call, and returns when its first message has arrived.
+    pub(super) async fn open<Q: RequestMessage<Response = B>>(
         client: Client,
         options: &CallOptions,
-        path: &str,
         request: impl Fn(Option<v1::RequestOptions>) -> Q,
     ) -> Result<Streamed<B>, Error> {
         let core = &client.core;
         let deadline = core.deadline(options.timeout);
         let mut wire_options = client.wire_options(options);
         raise_min_zxid(&mut wire_options, core.observed.min_zxid());
-        let start = |channel| {
-            let call = streaming::open(channel, path, None, stream::iter([request(wire_options.clone())]));
+        let start = |transport: AuthorizedTransport| {
+            let call = transport.open(None, stream::iter([request(wire_options.clone())]));
             async move {
                 let mut stream = call.await?;
-                Ok((stream.message::<B>().await?, Mutex::new(stream)))
+                Ok((stream.message().await?, Mutex::new(stream)))
             }
         };
         let started = core.start_download(deadline, start).await;
@@ -69,7 +69,7 @@ impl<B: Batch> Streamed<B> {
 
     pub(super) fn poll_next(&mut self, context: &mut Context<'_>) -> Poll<Option<Result<B::Item, Error>>> {
         while self.items.is_empty() && !self.has_ended {
-            match ready!(self.stream.get_mut().poll_message::<B>(context)).transpose() {
+            match ready!(self.stream.get_mut().poll_message(context)).transpose() {
                 Some(Ok(mut message)) => {
                     self.client.core.call_connections().record_header(&self.connection, message.header());
                     (self.items, self.last) = (message.take_items().into(), message);

@@ -7,8 +7,7 @@ use quorate_proto::v1;
 
 use super::rpc::{Reply, Rpc, RpcOperation};
 use crate::Client;
-use crate::connection::authorized_channel::AuthorizedChannel;
-use crate::connection::streaming::unary;
+use crate::connection::authorized_transport::AuthorizedTransport;
 
 impl Client {
     /// Reads the phase of the takeover, and what stands in its way. Needs the scope `cluster:read`.
@@ -42,9 +41,8 @@ impl RpcOperation for v1::GetTakeoverRequest {
 
     const WRITES: bool = false;
 
-    async fn call(self, _: &Client, channel: AuthorizedChannel, timeout: Duration) -> Reply<v1::Takeover> {
-        let response: v1::GetTakeoverResponse =
-            unary(channel, "/quorate.v1.TakeoverService/GetTakeover", timeout, self).await?;
+    async fn call(self, _: &Client, transport: AuthorizedTransport, timeout: Duration) -> Reply<v1::Takeover> {
+        let response = transport.unary(timeout, self).await?;
         Ok((response.header, response.takeover.unwrap_or_default()))
     }
 }
@@ -55,9 +53,8 @@ impl RpcOperation for v1::TakeOverRequest {
 
     const WRITES: bool = true;
 
-    async fn call(self, _: &Client, channel: AuthorizedChannel, timeout: Duration) -> Reply<Self::Output> {
-        let response: v1::TakeOverResponse =
-            unary(channel, "/quorate.v1.TakeoverService/TakeOver", timeout, self).await?;
+    async fn call(self, _: &Client, transport: AuthorizedTransport, timeout: Duration) -> Reply<Self::Output> {
+        let response = transport.unary(timeout, self).await?;
         Ok((response.header, (response.takeover.unwrap_or_default(), Duration::from_millis(response.paused_ms))))
     }
 }
@@ -67,9 +64,8 @@ impl RpcOperation for v1::ReturnToZooKeeperRequest {
 
     const WRITES: bool = true;
 
-    async fn call(self, _: &Client, channel: AuthorizedChannel, timeout: Duration) -> Reply<v1::Takeover> {
-        let response: v1::ReturnToZooKeeperResponse =
-            unary(channel, "/quorate.v1.TakeoverService/ReturnToZooKeeper", timeout, self).await?;
+    async fn call(self, _: &Client, transport: AuthorizedTransport, timeout: Duration) -> Reply<v1::Takeover> {
+        let response = transport.unary(timeout, self).await?;
         Ok((response.header, response.takeover.unwrap_or_default()))
     }
 }
@@ -79,9 +75,8 @@ impl RpcOperation for v1::EndTakeoverRequest {
 
     const WRITES: bool = true;
 
-    async fn call(self, _: &Client, channel: AuthorizedChannel, timeout: Duration) -> Reply<v1::Takeover> {
-        let response: v1::EndTakeoverResponse =
-            unary(channel, "/quorate.v1.TakeoverService/EndTakeover", timeout, self).await?;
+    async fn call(self, _: &Client, transport: AuthorizedTransport, timeout: Duration) -> Reply<v1::Takeover> {
+        let response = transport.unary(timeout, self).await?;
         Ok((response.header, response.takeover.unwrap_or_default()))
     }
 }

@@ -7,8 +7,7 @@ use quorate_proto::v1;
 
 use self::wire::TenantOperation;
 use super::rpc::{self, Reply};
-use crate::connection::authorized_channel::AuthorizedChannel;
-use crate::connection::streaming::unary;
+use crate::connection::authorized_transport::AuthorizedTransport;
 use crate::{Client, Error, Tenant, TenantLimits, TenantPage};
 
 impl Client {
@@ -159,7 +158,7 @@ impl<O: TenantOperation> TenantCall<O> {
     /// # Errors
     /// See [`Error`].
     pub async fn send(self) -> Result<O::Output, Error> {
-        let call = |channel, remaining| self.operation.clone().call(channel, remaining);
+        let call = |transport, remaining| self.operation.clone().call(transport, remaining);
         rpc::send(&self.client.core, self.timeout, O::WRITES, call).await
     }
 }
@@ -201,7 +200,7 @@ pub struct RevokeTokens(v1::RevokeTokensRequest);
 mod wire {
     use std::time::Duration;
 
-    use super::{AuthorizedChannel, Reply};
+    use super::{AuthorizedTransport, Reply};
 
     pub trait TenantOperation: Clone + Send + Sync + 'static {
         type Output: Send;
@@ -211,7 +210,7 @@ mod wire {
 
         fn call(
             self,
-            channel: AuthorizedChannel,
+            transport: AuthorizedTransport,
             timeout: Duration,
         ) -> impl Future<Output = Reply<Self::Output>> + Send;
     }
@@ -222,9 +221,8 @@ impl TenantOperation for CreateTenant {
 
     const WRITES: bool = true;
 
-    async fn call(self, channel: AuthorizedChannel, timeout: Duration) -> Reply<Tenant> {
-        let response: v1::CreateTenantResponse =
-            unary(channel, "/quorate.v1.TenantService/CreateTenant", timeout, self.0).await?;
+    async fn call(self, transport: AuthorizedTransport, timeout: Duration) -> Reply<Tenant> {
+        let response = transport.unary(timeout, self.0).await?;
         let mut tenant = Tenant::from(response.tenant.unwrap_or_default());
         tenant.warning = Some(response.warning).filter(|warning| !warning.is_empty());
         Ok((response.header, tenant))
@@ -236,9 +234,8 @@ impl TenantOperation for GetTenant {
 
     const WRITES: bool = false;
 
-    async fn call(self, channel: AuthorizedChannel, timeout: Duration) -> Reply<Tenant> {
-        let response: v1::GetTenantResponse =
-            unary(channel, "/quorate.v1.TenantService/GetTenant", timeout, self.0).await?;
+    async fn call(self, transport: AuthorizedTransport, timeout: Duration) -> Reply<Tenant> {
+        let response = transport.unary(timeout, self.0).await?;
         Ok((response.header, response.tenant.unwrap_or_default().into()))
     }
 }
@@ -248,9 +245,8 @@ impl TenantOperation for ListTenants {
 
     const WRITES: bool = false;
 
-    async fn call(self, channel: AuthorizedChannel, timeout: Duration) -> Reply<TenantPage> {
-        let response: v1::ListTenantsResponse =
-            unary(channel, "/quorate.v1.TenantService/ListTenants", timeout, self.0).await?;
+    async fn call(self, transport: AuthorizedTransport, timeout: Duration) -> Reply<TenantPage> {
+        let response = transport.unary(timeout, self.0).await?;
         let tenants = response.tenants.into_iter().map(Tenant::from).collect();
         Ok((response.header, TenantPage { tenants, more: response.more }))
     }
@@ -261,9 +257,8 @@ impl TenantOperation for UpdateTenant {
 
     const WRITES: bool = true;
 
-    async fn call(self, channel: AuthorizedChannel, timeout: Duration) -> Reply<Tenant> {
-        let response: v1::UpdateTenantResponse =
-            unary(channel, "/quorate.v1.TenantService/UpdateTenant", timeout, self.0).await?;
+    async fn call(self, transport: AuthorizedTransport, timeout: Duration) -> Reply<Tenant> {
+        let response = transport.unary(timeout, self.0).await?;
         Ok((response.header, response.tenant.unwrap_or_default().into()))
     }
 }
@@ -273,9 +268,8 @@ impl TenantOperation for DeleteTenant {
 
     const WRITES: bool = true;
 
-    async fn call(self, channel: AuthorizedChannel, timeout: Duration) -> Reply<()> {
-        let response: v1::DeleteTenantResponse =
-            unary(channel, "/quorate.v1.TenantService/DeleteTenant", timeout, self.0).await?;
+    async fn call(self, transport: AuthorizedTransport, timeout: Duration) -> Reply<()> {
+        let response = transport.unary(timeout, self.0).await?;
         Ok((response.header, ()))
     }
 }
@@ -285,9 +279,8 @@ impl TenantOperation for RevokeTokens {
 
     const WRITES: bool = true;
 
-    async fn call(self, channel: AuthorizedChannel, timeout: Duration) -> Reply<()> {
-        let response: v1::RevokeTokensResponse =
-            unary(channel, "/quorate.v1.TenantService/RevokeTokens", timeout, self.0).await?;
+    async fn call(self, transport: AuthorizedTransport, timeout: Duration) -> Reply<()> {
+        let response = transport.unary(timeout, self.0).await?;
         Ok((response.header, ()))
     }
 }

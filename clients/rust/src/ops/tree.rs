@@ -100,8 +100,7 @@ impl StreamTree {
             PointInTime::TimeMs(time_ms) => v1::stream_tree_request::At::AtTimeMs(time_ms),
         });
         let request = |options| v1::StreamTreeRequest { at, options, ..self.request.clone() };
-        let path = "/quorate.v1.ZnodeService/StreamTree";
-        let opened = Streamed::open(self.client, &self.options, path, request).await.map(Tree);
+        let opened = Streamed::open(self.client, &self.options, request).await.map(Tree);
         match self.at {
             Some(point) => confirmed(point, opened).await,
             None => opened,

@@ -602,27 +602,6 @@ async fn client_with_own_connections_reads_the_writes_of_the_other() {
 }
 
 #[tokio::test]
-async fn calls_in_the_process_are_not_encoded() {
-    let builder = FakeEnsemble::default().builder().in_process(|request| {
-        assert!(request.extensions().get::<quorate_proto::handover::Handover>().is_some(), "{}", request.uri());
-        std::future::ready(tonic::Status::invalid_argument("handed over").into_http()).boxed()
-    });
-    let opened = FakeEnsemble::default().client().open_session(Duration::from_secs(10)).await.unwrap();
-    let (client, session) = (builder.build(), opened.credential().clone());
-    let hold = crate::Hold { path: "/a".into(), session, sequence: 1, owns_session: false };
-    for error in [
-        client.renew_lock(&hold).await.err(),
-        client.release_lock(&hold).await.err(),
-        client.snapshot().await.err(),
-        client.status().await.err(),
-        client.load(1).await.err(),
-        client.create_tenant("shop").await.err(),
-    ] {
-        assert!(error.unwrap().message().contains("handed over"));
-    }
-}
-
-#[tokio::test]
 async fn history_of_a_subtree_fails_if_the_server_ignores_the_descendants() {
     for_each_access(async |_fake, client| {
         assert_eq!(client.history("/a").await.unwrap().changes, []);

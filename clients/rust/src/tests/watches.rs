@@ -259,8 +259,8 @@ impl Intake for SlowIntake {
 #[tokio::test(start_paused = true)]
 async fn intake_delays_events_but_not_replies_and_shares_their_values() {
     let (fake, text): (_, &str) = (FakeEnsemble::default(), "x".repeat(200_000).leak());
-    let (client, value) = (fake.client(), Bytes::copy_from_slice(text.as_bytes()));
-    client.set_intake(Arc::new(SlowIntake(value.clone())));
+    let value = Bytes::copy_from_slice(text.as_bytes());
+    let client = fake.builder().independent_calls().intake(Arc::new(SlowIntake(value.clone()))).build();
     let mut watch = client.watch("/a").with_data().fail_when_stale().start();
     next(&mut watch).await.expect("created");
     fake.state.lock().set_all(&["/a"], text);

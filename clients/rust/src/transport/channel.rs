@@ -27,9 +27,7 @@ use self::shared::{Shared, StreamTaskGuard};
 use self::state::CallId;
 pub(crate) use self::state::may_wait_for_room;
 use self::tasks::{expire_calls, run_stream_task};
-use crate::connection::ConnectionManager;
-use crate::core::observed_state::ObservedState;
-use crate::credentials::Credentials;
+use crate::core::Core;
 use crate::transport::request::{FailedAttempt, Request, Response};
 use crate::{Error, Reason, SessionState};
 
@@ -40,24 +38,21 @@ pub(crate) struct Channel {
 }
 
 impl Channel {
+    /// Creates a Channel on one of the client's connections.
     pub(crate) fn new(
-        connections: Arc<ConnectionManager>,
-        observed: Arc<ObservedState>,
-        credentials: Credentials,
+        core: &Core,
         attachment: Option<Attachment>,
         outstanding_max: usize,
-        fail_fast: bool,
         stall_timeout: StallTimeout,
     ) -> Channel {
-        let shared =
-            Shared::new(connections, observed, credentials, attachment, outstanding_max, fail_fast, stall_timeout);
+        let shared = Shared::new(core, attachment, outstanding_max, stall_timeout);
         Channel { shared: Arc::new(shared), tasks: Mutex::default() }
     }
 
-    /// The writes of a gateway are unordered, so that one that waits at the server delays no other.
-    pub(crate) fn for_writes(mut self) -> Channel {
+    /// Lets the server answer writes in any order, so that one that waits there delays no other.
+    pub(crate) fn unordered(mut self) -> Channel {
         let shared = Arc::get_mut(&mut self.shared).expect("the tasks have not started");
-        shared.is_unordered = shared.connections.is_of_gateway();
+        shared.is_unordered = true;
         self
     }
 

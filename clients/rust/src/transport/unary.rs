@@ -6,25 +6,25 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, TryFutureExt as _, stream};
-use prost::Message;
+use quorate_proto::rpc::RequestMessage;
 use quorate_proto::v1;
 use tonic::Status;
 
-use crate::connection::authorized_channel::AuthorizedChannel;
-use crate::connection::{Connection, ConnectionManager, streaming};
-use crate::transport::operation::{self, WireOperation, WireReply};
+use crate::connection::authorized_transport::AuthorizedTransport;
+use crate::connection::{Connection, ConnectionManager};
+use crate::transport::operation::{WireOperation, WireReply};
 
-/// Sends an operation on `channel`, which belongs to `connection`, and records the header of the reply. Returns the
+/// Sends an operation on `transport`, which belongs to `connection`, and records the header of the reply. Returns the
 /// zxid in the header, and the reply.
 pub(crate) async fn call(
     connections: &ConnectionManager,
     connection: &Arc<Connection>,
-    channel: AuthorizedChannel,
+    transport: AuthorizedTransport,
     operation: WireOperation,
     timeout: Duration,
 ) -> Result<(u64, WireReply), Status> {
     use {WireOperation as Op, WireReply as Reply};
-    let call = Call { channel, path: format!("/{}", operation::rpc(&operation)), timeout };
+    let call = Call { transport, timeout };
     let replying = match operation {
         Op::Get(request) => call.send(request, Reply::Get, |it| it.header),
         Op::SetData(request) => call.send(request, Reply::SetData, |it| it.header),
@@ -53,27 +53,26 @@ pub(crate) async fn call(
 type Replied = Result<(Option<v1::ReplyHeader>, WireReply), Status>;
 
 struct Call {
-    channel: AuthorizedChannel,
-    path: String,
+    transport: AuthorizedTransport,
     timeout: Duration,
 }
 
 impl Call {
-    fn send<R: Message + Default + 'static>(
+    fn send<Q: RequestMessage>(
         self,
-        request: impl Message + 'static,
-        variant: fn(R) -> WireReply,
-        header: fn(&R) -> Option<v1::ReplyHeader>,
+        request: Q,
+        variant: fn(Q::Response) -> WireReply,
+        header: fn(&Q::Response) -> Option<v1::ReplyHeader>,
     ) -> BoxFuture<'static, Replied> {
-        let replying = streaming::unary(self.channel, &self.path, self.timeout, request);
+        let replying = self.transport.unary(self.timeout, request);
         Box::pin(replying.map_ok(move |reply| (header(&reply), variant(reply))))
     }
 
     async fn keep_alive(self, request: v1::KeepAliveRequest) -> Replied {
         // Keep the request stream open until the reply has arrived: a server may end the call when the requests end.
         let requests = stream::iter([request]).chain(stream::pending());
-        let mut replies = streaming::open(self.channel, &self.path, Some(self.timeout), requests).await?;
-        let reply: Option<v1::KeepAliveResponse> = replies.message().await?;
+        let mut replies = self.transport.open(Some(self.timeout), requests).await?;
+        let reply = replies.message().await?;
         let reply = reply.ok_or_else(|| Status::unavailable("the server ended the stream without a reply"))?;
         Ok((reply.header, WireReply::KeepAlive(reply)))
     }

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use super::event::WatchEvent;
 use super::state::{Action, WatchState};
-use crate::connection::streaming::{self, Responses};
+use crate::connection::responses::Responses;
 use crate::connection::{Connection, ConnectionManager};
 use crate::core::Core;
 use crate::core::backoff::Backoff;
@@ -22,8 +22,6 @@ use crate::credentials::token::Token;
 use crate::health::Upkeep;
 use crate::transport::request::stall_error;
 use crate::{Error, Reason, Timeline};
-
-const PATH: &str = "/quorate.v1.WatchService/Watch";
 
 /// An item of one of the watches.
 #[derive(Debug)]
@@ -65,7 +63,7 @@ struct OpenStream {
     connection: Arc<Connection>,
     /// Boxed, because even an empty queue has the memory of one element.
     requests: mpsc::Sender<Box<v1::WatchRequest>>,
-    items: Responses,
+    items: Responses<v1::WatchResponse>,
     next_id: u64,
     /// Token of the RPC.
     first_token: Option<Token>,
@@ -172,14 +170,14 @@ impl WatchStream {
             self.connections = self.core.wide_watch_connections.lease();
             return;
         }
-        let channel = match connection.authorize(&self.core.credentials).await {
-            Ok(channel) => channel,
+        let transport = match connection.authorize(&self.core.credentials).await {
+            Ok(transport) => transport,
             Err(error) => {
                 self.end_all(&error);
                 return;
             }
         };
-        let token = channel.token().cloned();
+        let token = transport.token().cloned();
         // Space for a first request and a restart of each watch, and for a newer token.
         let (mut requests, outgoing) = mpsc::channel(2 * self.watches.len() + 1);
         let mut next_id = 1;
@@ -191,7 +189,7 @@ impl WatchStream {
             // Cannot fail: the queue has space for the requests of all watches.
             let _ = requests.try_send(create_request(create));
         }
-        let opening = streaming::open(channel, PATH, None, outgoing.map(|request| *request));
+        let opening = transport.open(None, outgoing.map(|request| *request));
         match connection.transfers.unless_stalled(Instant::now(), self.core.stall_timeout, opening).await {
             Some(Ok(items)) => {
                 let (first_token, newest_token) = (token.clone(), token);
@@ -357,7 +355,7 @@ fn create_request(create: v1::WatchCreate) -> Box<v1::WatchRequest> {
 }
 
 async fn next_message(
-    items: &mut Responses,
+    items: &mut Responses<v1::WatchResponse>,
     connection: &Connection,
     stall_timeout: Duration,
     upkeep: &Upkeep,

@@ -21,7 +21,7 @@ pub(in crate::tests) struct Credentials {
 impl FakeServer {
     /// Lets only callers with the token `alice` or `operator` make calls, and only `operator` request the status. The
     /// token `expired` was valid before. The tenant `idle` is suspended, and the callers may not choose `other`.
-    /// [`FakeServer::client`] then returns a client that forwards tokens.
+    /// [`FakeServer::builder`] then returns the settings of a client that forwards tokens.
     pub(in crate::tests) fn requiring_tokens(mut self) -> FakeServer {
         Arc::get_mut(&mut self.0).expect("the server has no clients yet").requires_tokens = true;
         self

@@ -1,4 +1,4 @@
-//! Starts the gRPC API, for clients at its port and within the process.
+//! Starts the gRPC API.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -11,12 +11,10 @@ use quorate_net::connections::listener_set::{CurrentAddress, ListenerSet};
 use quorate_net::tls::Acceptor;
 use quorate_runtime::handles::Handles;
 use quorate_storage::{RealDisk, SnapshotDir};
-use tokio::io::DuplexStream;
 use tokio::net::TcpSocket;
 
 use super::StartError;
 use super::ports::{self, ClientPorts};
-use super::tasks::Tasks;
 use crate::config::Config;
 
 /// Name of the socket in errors.
@@ -31,13 +29,6 @@ pub(super) struct Socket {
 pub(super) struct Running {
     pub(super) api: Api,
     pub(super) address: SocketAddr,
-}
-
-/// Connects clients in this process to the gRPC API.
-#[derive(Clone)]
-pub struct LocalConnector {
-    pub api: Api,
-    pub(super) tasks: Tasks,
 }
 
 impl Socket {
@@ -70,17 +61,6 @@ impl Socket {
             })
         };
         Ok((running, ListenerSet::new(listener, CurrentAddress::new(address), accept)))
-    }
-}
-
-impl LocalConnector {
-    /// # Errors
-    /// If the server is stopping.
-    pub fn connect(&self) -> std::io::Result<DuplexStream> {
-        if self.tasks.stop.is_cancelled() {
-            return Err(std::io::ErrorKind::ConnectionRefused.into());
-        }
-        Ok(self.tasks.connect(|io, connection, stop| self.api.serve_local(io, connection, stop)))
     }
 }
 

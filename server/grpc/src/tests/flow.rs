@@ -9,11 +9,11 @@ use http_body_util::{BodyExt as _, Full, StreamBody};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use quorate_net::flow::{Direction, Room};
 use quorate_net::threads::ApiThreads;
-use quorate_proto::handover::Handover;
+use quorate_proto::rpc::framing;
+use quorate_proto::v1;
 use quorate_proto::v1::channel_operation::Operation;
 use quorate_proto::v1::session_service_client::SessionServiceClient;
 use quorate_proto::v1::znode_service_client::ZnodeServiceClient;
-use quorate_proto::{framing, v1};
 use quorate_replica::Delivery;
 use quorate_types::{Acl, NodeKind, Reply, Stat, TreeNode, Zxid};
 use tokio::io::AsyncReadExt as _;
@@ -121,7 +121,7 @@ async fn stalled_stream_loses_its_connection_without_a_reset_and_only_in_a_short
 async fn relayed_stream_is_reset_alone_and_only_in_a_shortage() {
     let ((mut driver, mut client), value) = (MockDriver::remote().await, large());
     let mut request = post(GET, "application/grpc", framing::encode(&get()));
-    request.headers_mut().insert(&crate::api::RELAYED, 1.into());
+    request.headers_mut().insert(&crate::network_call::RELAYED, 1.into());
     let stalled = tokio::join!(client.call(request), answer(&mut driver, data(&value))).0.unwrap().into_body();
     sleep(100 * SECOND).await;
     assert!(!value.is_unique());
@@ -207,32 +207,6 @@ async fn replies_flow_while_a_write_waits_and_requests_while_a_reply_waits() {
     outbox.reply(write, Zxid(7), Ok(created()));
     responses.message().await.unwrap().unwrap();
     assert!(driver.flow().report().holders.is_empty());
-}
-
-#[tokio::test]
-async fn local_calls_hand_their_messages_over_within_the_same_limit() {
-    let (mut driver, api) = MockDriver::new(Config { message_bytes_max: 1_000, ..Config::default() });
-    let (handover, value, serve) = (Handover::default(), large(), api.local_calls());
-    let call = |path, frame| {
-        let mut request = post(path, "application/grpc", frame);
-        request.extensions_mut().insert(handover.clone());
-        serve(request)
-    };
-    let (mut response, ()) = tokio::join!(call(GET, handover.put(get())), answer(&mut driver, data(&value)));
-    response.frame().await.unwrap().unwrap();
-    assert_eq!(handover.take::<v1::GetResponse>().unwrap().data.unwrap().as_ptr(), value.as_ptr());
-    let refused = call(CREATE, handover.put(create())).await;
-    check_status(&Status::from_header_map(refused.headers()).unwrap(), tonic::Code::InvalidArgument, "TOO_LARGE");
-}
-
-#[tokio::test]
-async fn local_calls_have_the_same_limit_of_elements() {
-    let ((_driver, api), handover) = (MockDriver::new(Config::default()), Handover::default());
-    let acl = Some(v1::Acl { entries: vec![v1::AclEntry::default(); crate::codec::ELEMENTS_MAX + 1] });
-    let mut request = post(CREATE, "application/grpc", handover.put(v1::CreateRequest { acl, ..create() }));
-    request.extensions_mut().insert(handover);
-    let status = Status::from_header_map(api.local_calls()(request).await.headers()).unwrap();
-    assert!(status.message().contains("more than 65536 elements"), "{status}");
 }
 
 #[tokio::test(start_paused = true)]

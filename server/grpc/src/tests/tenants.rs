@@ -29,7 +29,8 @@ use tonic_types::StatusExt;
 use super::check_status;
 use super::mock_driver::{Client, MockDriver, requests};
 use crate::Config;
-use crate::route::{IncomingBody, Router};
+use crate::network_call::IncomingBody;
+use crate::route::Router;
 
 fn shop() -> TenantName {
     TenantName::new("shop").unwrap()
@@ -59,7 +60,7 @@ impl tower::Service<http::Request<Body>> for ShopClient {
 
     fn call(&mut self, request: http::Request<Body>) -> Self::Future {
         let router = self.0.clone();
-        Box::pin(async move { Ok(router.call(request.map(IncomingBody::Boxed)).await) })
+        Box::pin(async move { Ok(crate::network_call::call(&router, request.map(IncomingBody::Boxed)).await) })
     }
 }
 

@@ -11,15 +11,12 @@ use tokio::time::{Instant, sleep};
 
 use super::attempts::{Answered, Attempts, Effect};
 use super::{Hold, LockMode};
-use crate::connection::streaming;
 use crate::core::TIMEOUT_MAX;
 use crate::core::backoff::Backoff;
 use crate::core::request_ids::RequestIdGuard;
 use crate::session::{SessionHandle, clock};
 use crate::transport::{CallTransport, SessionTransport};
 use crate::{Acl, CallOptions, Client, Data, Error, Reason, SessionCredential};
-
-const PATH: &str = "/quorate.v1.LockService/Acquire";
 
 /// The longest wait that the servers accept in one call.
 const WAIT_MAX: Duration = Duration::from_secs(60);
@@ -184,13 +181,14 @@ impl AcquireLock {
             attempts = attempts.lasting(lease, wait);
         }
         let wait_until = Instant::now() + wait;
-        let acquired = attempts.send(|channel, remaining| {
+        let acquired = attempts.send(|transport, remaining| {
             // A wait above the limit is refused however long the connection has taken.
             let wait_ms = millis(if wait > WAIT_MAX { wait } else { wait_until - Instant::now() });
             let (path, delay) = (client.root.to_server(message.path.clone()), started.elapsed());
             let message =
                 v1::AcquireRequest { path, wait_ms, options: client.wire_options(options), ..message.clone() };
-            streaming::unary(channel, PATH, remaining, message)
+            transport
+                .unary(remaining, message)
                 .map_ok(move |response: v1::AcquireResponse| (response.header, (response, delay)))
         });
         let Answered { content: (response, delay), zxid, .. } = acquired.await?;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout_at};
 
-use crate::connection::authorized_channel::AuthorizedChannel;
+use crate::connection::authorized_transport::AuthorizedTransport;
 use crate::connection::{Connection, ConnectionManager};
 use crate::core::TIMEOUT_MAX;
 use crate::core::execute::wait_before_retry;
@@ -56,7 +56,7 @@ impl<'a> Attempts<'a> {
     /// `call` gets the time until the deadline.
     pub(super) async fn send<T, C: Future<Output = Reply<T>>>(
         self,
-        call: impl Fn(AuthorizedChannel, Duration) -> C,
+        call: impl Fn(AuthorizedTransport, Duration) -> C,
     ) -> Result<Answered<T>, Error> {
         let Attempts { client: Client { core, root, .. }, effect, deadline, .. } = self;
         let (mut failures, mut in_doubt) = (0, false);
@@ -86,16 +86,16 @@ impl<'a> Attempts<'a> {
     /// Sets `token` to the one that it has sent.
     async fn attempt<T, C: Future<Output = Reply<T>>>(
         &self,
-        call: &impl Fn(AuthorizedChannel, Duration) -> C,
+        call: &impl Fn(AuthorizedTransport, Duration) -> C,
         token: &mut Option<Token>,
     ) -> Result<Answered<T>, Error> {
         let Attempts { client: Client { core, .. }, connections, effect, wait_until, deadline } = *self;
         let connection = core.connection_of(connections, deadline).await?;
-        let channel = core.authorize(deadline, &connection).await?;
-        *token = channel.token().cloned();
+        let transport = core.authorize(deadline, &connection).await?;
+        *token = transport.token().cloned();
         let due = wait_until.max(Instant::now());
         let stall_timeout = if effect == Effect::EachTime { TIMEOUT_MAX } else { core.stall_timeout };
-        let reply = connection.transfers.unless_stalled(due, stall_timeout, call(channel, deadline - Instant::now()));
+        let reply = connection.transfers.unless_stalled(due, stall_timeout, call(transport, deadline - Instant::now()));
         let error = match timeout_at(deadline, reply).await {
             Ok(Some(Ok((header, content)))) => {
                 connections.record_header(&connection, header.as_ref());

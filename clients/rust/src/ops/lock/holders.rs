@@ -14,12 +14,10 @@ use tonic::Status;
 use super::LockMode;
 use super::attempts::{Answered, Attempts, Effect};
 use crate::connection::ConnectionManager;
-use crate::connection::streaming::{self, Responses};
+use crate::connection::responses::Responses;
 use crate::health::{Upkeep, WhenStale};
 use crate::transport::operation::raise_min_zxid;
 use crate::{CallOptions, Client, Consistency, Error, Health, Timeline};
-
-const PATH: &str = "/quorate.v1.LockService/Observe";
 
 /// Time without a message after which the client asks again. A server sends nothing while the holders stay, so only a
 /// new call shows whether the server still works.
@@ -99,7 +97,7 @@ pub struct ObserveLock {
 }
 
 /// A stream and its first message.
-type Opened = Answered<(Responses, v1::ObserveResponse)>;
+type Opened = Answered<(Responses<v1::ObserveResponse>, v1::ObserveResponse)>;
 
 impl ObserveLock {
     /// Sets the options for reading the present state. The default consistency is [`Consistency::Linearizable`].
@@ -140,8 +138,8 @@ impl ObserveLock {
         }
         let message = &v1::ObserveRequest { path: self.path.clone(), options };
         let attempts = Attempts::new(&self.client, Effect::None, self.options.timeout).lasting(lease, Duration::ZERO);
-        let opened = attempts.send(|channel, _| async move {
-            let mut stream = streaming::open(channel, PATH, None, stream::iter([message.clone()])).await?;
+        let opened = attempts.send(|transport, _| async move {
+            let mut stream = transport.open(None, stream::iter([message.clone()])).await?;
             let first = next_message(&mut stream).await?;
             Ok((first.header, (stream, first)))
         });
@@ -231,6 +229,6 @@ impl Follower {
     }
 }
 
-async fn next_message(stream: &mut Responses) -> Result<v1::ObserveResponse, Status> {
+async fn next_message(stream: &mut Responses<v1::ObserveResponse>) -> Result<v1::ObserveResponse, Status> {
     stream.message().await?.ok_or_else(|| Status::unavailable("the server ended the stream"))
 }

@@ -5,10 +5,8 @@
 
 use bytes::Bytes;
 use prost::Message as _;
-use quorate_proto::handover::Handover;
-use quorate_proto::{framing, v1};
-
-use crate::connection::streaming::IntoFrame;
+use quorate_proto::rpc::framing;
+use quorate_proto::v1;
 
 /// Number of the field `operations`.
 const OPERATIONS: u32 = 2;
@@ -24,8 +22,14 @@ pub(super) struct Batch {
 }
 
 impl Batch {
-    pub(super) fn new(is_encoded: bool) -> Batch {
-        Batch { request: v1::ChannelRequest::default(), encoded: is_encoded.then(Vec::new), operation_bytes: 0 }
+    /// A batch with its operations in `request`.
+    pub(super) fn typed() -> Batch {
+        Batch { request: v1::ChannelRequest::default(), encoded: None, operation_bytes: 0 }
+    }
+
+    /// A batch for the network.
+    pub(super) fn encoded() -> Batch {
+        Batch { encoded: Some(Vec::new()), ..Batch::typed() }
     }
 
     pub(super) fn push(&mut self, operation: &v1::ChannelOperation) {
@@ -46,11 +50,10 @@ impl Batch {
     pub(super) fn is_empty(&self) -> bool {
         self.operation_bytes == 0 && self.request.attach.is_none() && self.request.token.is_none()
     }
-}
 
-impl IntoFrame for Batch {
-    fn into_frame(self, handover: Option<&Handover>) -> Bytes {
-        let Some(operations) = self.encoded else { return self.request.into_frame(handover) };
+    /// Returns the message with its prefix.
+    pub(super) fn encode(self) -> Bytes {
+        let operations = self.encoded.unwrap_or_default();
         let mut frame = framing::prefix(self.request.encoded_len() + operations.len());
         self.request.encode_raw(&mut frame);
         frame.extend_from_slice(&operations);
@@ -64,14 +67,13 @@ mod tests {
 
     #[test]
     fn both_forms_are_the_same_request() {
-        let [encoded, typed] = [true, false].map(|is_encoded| {
-            let mut batch = Batch::new(is_encoded);
+        let [encoded, typed] = [Batch::encoded(), Batch::typed()].map(|mut batch| {
             batch.request.token = Some("abc".into());
             (0..3).for_each(|id| batch.push(&v1::ChannelOperation { id, ..Default::default() }));
             batch
         });
         assert_eq!(encoded.operation_bytes(), typed.operation_bytes());
-        let decoded = v1::ChannelRequest::decode(encoded.into_frame(None).slice(framing::PREFIX_BYTES..));
+        let decoded = v1::ChannelRequest::decode(encoded.encode().slice(framing::PREFIX_BYTES..));
         assert_eq!(decoded, Ok(typed.request));
     }
 }

@@ -11,6 +11,7 @@ use tokio::sync::{Notify, watch};
 
 use super::state::{Deferred, State};
 use crate::connection::ConnectionManager;
+use crate::core::Core;
 use crate::core::observed_state::ObservedState;
 use crate::credentials::Credentials;
 use crate::{Error, Reason, SessionState};
@@ -59,23 +60,20 @@ pub(super) struct StreamTaskGuard(pub(super) Arc<Shared>);
 
 impl Shared {
     pub(super) fn new(
-        connections: Arc<ConnectionManager>,
-        observed: Arc<ObservedState>,
-        credentials: Credentials,
+        core: &Core,
         attachment: Option<Attachment>,
         outstanding_max: usize,
-        fail_fast: bool,
         stall_timeout: StallTimeout,
     ) -> Shared {
         let mut state = State::new(outstanding_max);
-        state.is_of_gateway = connections.is_of_gateway() && attachment.is_none();
+        state.has_independent_calls = core.has_independent_calls && attachment.is_none();
         Shared {
             state: Mutex::new(state),
-            connections,
-            observed,
-            credentials,
+            connections: core.channel_connections.lease(),
+            observed: Arc::clone(&core.observed),
+            credentials: core.credentials.clone(),
             attachment,
-            fail_fast,
+            fail_fast: core.fail_fast,
             stall_timeout,
             has_tasks: AtomicBool::new(false),
             is_unordered: false,

@@ -90,8 +90,8 @@ pub(super) struct State {
     in_flight: usize,
     /// Maximum of `in_flight`. Further calls stay in the queue.
     in_flight_max: usize,
-    /// Whether the calls are those of a gateway, any of which may have caused the end of a stream.
-    pub(super) is_of_gateway: bool,
+    /// Whether the calls come from unrelated callers, any of which may have caused the end of a stream.
+    pub(super) has_independent_calls: bool,
     last_call_number: u64,
     /// Number of the present stream; older streams end.
     stream: u64,
@@ -407,7 +407,7 @@ impl State {
         deferred.wakers.extend(self.sender.take());
         let mut requeued = Vec::new();
         for (id, call) in self.calls.iter_mut().filter(|(_, call)| matches!(call.progress, Progress::Sent)) {
-            if call.is_repeatable && !self.is_of_gateway || error.states_not_applied() {
+            if call.is_repeatable && !self.has_independent_calls || error.states_not_applied() {
                 call.progress = Progress::Queued;
                 call.reply_lost |= !error.states_not_applied();
                 // A keep-alive request goes first: it must not wait for the writes again.
@@ -423,8 +423,8 @@ impl State {
     /// Ends the present stream, which the server has refused with this error. The queued calls fail if the error is
     /// permanent.
     pub(super) fn end_refused_stream(&mut self, error: &Error, deferred: &mut Deferred) {
-        // Unless the server has refused the caller, the calls of a gateway find out one by one whom the error concerns.
-        if self.is_of_gateway && !error.is_retryable() && !error.states_not_applied() {
+        // Unless the server has refused the caller, independent calls find out one by one whom the error concerns.
+        if self.has_independent_calls && !error.is_retryable() && !error.states_not_applied() {
             self.end_stream(error, deferred);
             return self.fail_queued(&Error::new(Reason::ConnectionLost, error.message()), deferred);
         }

@@ -1,11 +1,14 @@
 //! The tasks of a Channel: one keeps a stream open and dispatches its replies, the other fails calls that time out.
 
-use std::pin::{Pin, pin};
+use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use futures_util::Stream;
+use bytes::Bytes;
+use futures_util::stream;
+use quorate_proto::rpc::transport::Requests;
+use quorate_proto::rpc::{Request, RequestMessage as _};
 use quorate_proto::v1;
 use tokio::time::{Instant, sleep_until};
 use tonic::Code;
@@ -14,14 +17,12 @@ use super::batch::Batch;
 use super::shared::{Shared, StallTimeout, StreamTaskGuard};
 use super::state::{Deferred, State};
 use super::unary_calls::UnaryCalls;
-use crate::connection::authorized_channel::AuthorizedChannel;
-use crate::connection::{Connection, streaming};
+use crate::connection::Connection;
+use crate::connection::authorized_transport::AuthorizedTransport;
 use crate::core::backoff::Backoff;
 use crate::transport::operation::WireReply;
 use crate::transport::request::stall_error;
 use crate::{Error, Reason, SessionState};
-
-const PATH: &str = "/quorate.v1.SessionService/Channel";
 
 /// Time after which a stream without response headers may be stuck in a proxy. A server sends them at once.
 const OPENING_MAX: Duration = Duration::from_millis(500);
@@ -32,27 +33,33 @@ struct Outgoing {
     /// Number of the stream: see [`State::begin_stream`].
     stream: u64,
     is_first_message: bool,
-    is_encoded: bool,
 }
 
-impl Stream for Outgoing {
-    type Item = Batch;
+impl Requests for Outgoing {
+    fn poll_request(&mut self, context: &mut Context<'_>) -> Poll<Option<Request>> {
+        self.poll_batch(Batch::typed(), context).map(|batch| batch.map(|batch| batch.request.into_variant()))
+    }
 
-    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Batch>> {
-        let this = &mut *self;
-        let mut state = this.shared.state.lock();
-        if state.is_stale(this.stream) {
+    fn poll_encoded(&mut self, context: &mut Context<'_>) -> Poll<Option<Bytes>> {
+        self.poll_batch(Batch::encoded(), context).map(|batch| batch.map(Batch::encode))
+    }
+}
+
+impl Outgoing {
+    /// Fills an empty batch with what waits to be sent.
+    fn poll_batch(&mut self, mut batch: Batch, context: &mut Context<'_>) -> Poll<Option<Batch>> {
+        let mut state = self.shared.state.lock();
+        if state.is_stale(self.stream) {
             return Poll::Ready(None);
         }
-        let mut batch = Batch::new(this.is_encoded);
-        if std::mem::take(&mut this.is_first_message)
-            && let Some(attachment) = &this.shared.attachment
+        if std::mem::take(&mut self.is_first_message)
+            && let Some(attachment) = &self.shared.attachment
         {
             batch.request.attach = Some(attachment.credential.clone());
         }
         batch.request.token = state.take_newer_token().map(|token| token.text().to_owned());
         if state.has_queued_calls() {
-            let min_zxid = this.shared.observed.newer_than(state.stream_zxid());
+            let min_zxid = self.shared.observed.newer_than(state.stream_zxid());
             state.fill_batch(Instant::now(), min_zxid, context.waker(), &mut batch);
         }
         if batch.is_empty() {
@@ -85,8 +92,8 @@ pub(super) async fn run_stream_task(guard: StreamTaskGuard) {
                 continue;
             }
         };
-        let channel = match connection.authorize(&shared.credentials).await {
-            Ok(channel) => channel,
+        let transport = match connection.authorize(&shared.credentials).await {
+            Ok(transport) => transport,
             Err(error) => {
                 failures += 1;
                 shared.update(|state, deferred| state.fail_queued(&error, deferred));
@@ -94,7 +101,7 @@ pub(super) async fn run_stream_task(guard: StreamTaskGuard) {
             }
         };
         let mut has_received = false;
-        let end = run_stream(shared, &connection, channel, &mut has_received).await;
+        let end = run_stream(shared, &connection, transport, &mut has_received).await;
         failures = if has_received { 0 } else { failures + 1 };
         tracing::debug!(?end, has_received, "channel stream ended");
         if !matches!(end, StreamEnd::Blocked(_)) {
@@ -132,24 +139,24 @@ enum StreamEnd {
 async fn run_stream(
     shared: &Arc<Shared>,
     connection: &Arc<Connection>,
-    mut channel: AuthorizedChannel,
+    mut transport: AuthorizedTransport,
     has_received: &mut bool,
 ) -> StreamEnd {
-    channel.is_unordered = shared.is_unordered;
-    let first_token = channel.token().cloned();
+    transport.is_unordered = shared.is_unordered;
+    let first_token = transport.token().cloned();
     let mut newest_token = first_token.clone();
     let stream = shared.update(State::begin_stream);
     let needs_unary_calls = connection.needs_unary_calls();
-    let is_encoded = !needs_unary_calls && !channel.is_in_process();
-    let outgoing = Outgoing { shared: Arc::clone(shared), stream, is_first_message: true, is_encoded };
+    let mut outgoing = Outgoing { shared: Arc::clone(shared), stream, is_first_message: true };
     let exchange = async {
         if needs_unary_calls {
             shared.state.lock().set_refusal(None);
-            return UnaryCalls::new(shared, connection).run(outgoing, has_received).await.map(|()| StreamEnd::Finished);
+            let batches = stream::poll_fn(|context| outgoing.poll_batch(Batch::typed(), context));
+            return UnaryCalls::new(shared, connection).run(batches, has_received).await.map(|()| StreamEnd::Finished);
         }
         let opened = tokio::select! {
             biased;
-            opened = streaming::open(channel, PATH, None, outgoing) => opened,
+            opened = transport.open_with::<v1::ChannelRequest>(None, Box::new(outgoing)) => opened,
             () = detect_buffering_proxy(connection) => {
                 connection.use_unary_calls();
                 return Ok(StreamEnd::Blocked(Error::new(Reason::ConnectionLost, "a proxy holds the Channel back")));
@@ -170,7 +177,7 @@ async fn run_stream(
         // A broken connection is no refusal by the server.
         let refusal = opened.as_ref().err().filter(|error| error.reason() != Reason::ConnectionLost);
         shared.state.lock().set_refusal(refusal.cloned());
-        let mut incoming = opened?.without_waiting();
+        let mut incoming = opened?;
         let mut deferred = Deferred::default();
         while let Some(message) = incoming.message().await? {
             *has_received = true;

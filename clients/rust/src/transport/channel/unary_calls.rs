@@ -161,10 +161,10 @@ impl<'a> UnaryCalls<'a> {
         let Shared { connections, credentials, observed, .. } = self.shared;
         let mut may_replace_token = true;
         loop {
-            let channel = self.connection.authorize(credentials).await?;
-            let token = channel.token().cloned();
+            let transport = self.connection.authorize(credentials).await?;
+            let token = transport.token().cloned();
             let remaining = deadline.saturating_duration_since(Instant::now());
-            let error = match unary::call(connections, self.connection, channel, operation.clone(), remaining).await {
+            let error = match unary::call(connections, self.connection, transport, operation.clone(), remaining).await {
                 Ok(reply) => return Ok(reply),
                 Err(status) => Error::from(status),
             };

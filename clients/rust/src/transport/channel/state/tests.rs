@@ -56,7 +56,7 @@ impl Harness {
 
     /// Encodes the next message. Returns the paths of its operations.
     fn send(&mut self) -> Vec<String> {
-        let mut message = Batch::new(false);
+        let mut message = Batch::typed();
         self.state.fill_batch(self.now, None, Waker::noop(), &mut message);
         let path = |operation: v1::ChannelOperation| match operation.operation {
             Some(WireOperation::Get(request)) => request.path,

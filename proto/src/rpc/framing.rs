@@ -30,6 +30,14 @@ pub fn encode(message: &impl prost::Message) -> Bytes {
     frame.into()
 }
 
+/// Returns the length of a message, or `OUT_OF_RANGE` if it is above the limit.
+pub fn check_length(bytes: usize, bytes_max: usize) -> Result<usize, Status> {
+    if bytes > bytes_max {
+        return Err(Status::out_of_range(format!("{bytes} bytes, but the limit is {bytes_max}")));
+    }
+    Ok(bytes)
+}
+
 /// What shows that a body has no more messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Ending {
@@ -78,18 +86,9 @@ impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> Messages<B> {
             if prefix.get_u8() != 0 {
                 return Poll::Ready(Err(Status::internal("the message is compressed, which was not agreed on")));
             }
-            self.length = Some(self.check_length(prefix.get_u32() as usize)?);
+            self.length = Some(check_length(prefix.get_u32() as usize, self.bytes_max)?);
         }
         Poll::Ready(Ok(self.length))
-    }
-
-    pub fn check_length(&self, bytes: usize) -> Result<usize, Status> {
-        let max = self.bytes_max;
-        if bytes > max {
-            Err(Status::out_of_range(format!("{bytes} bytes, but the limit is {max}")))
-        } else {
-            Ok(bytes)
-        }
     }
 
     /// What was read of the next message and its prefix.

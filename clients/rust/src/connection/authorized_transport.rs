@@ -1,0 +1,110 @@
+//! `AuthorizedTransport`: makes typed calls to one server, with the caller's token and tenant.
+
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use futures_util::{Stream, StreamExt as _, TryFutureExt as _, stream};
+use quorate_proto::rpc::transport::{Call, Requests, Transport};
+use quorate_proto::rpc::{Request, RequestMessage};
+use tonic::Status;
+use tonic::codegen::http::header::AUTHORIZATION;
+use tonic::codegen::http::{HeaderMap, HeaderValue};
+
+use super::responses::Responses;
+use crate::credentials::Credentials;
+use crate::credentials::token::Token;
+
+/// Header of calls that a gateway makes for its own callers. The servers then ignore the address and the certificate of
+/// the connection.
+const FORWARDED: &str = "quorate-forwarded";
+
+/// Header with the address of such a caller, for the audit log.
+const FORWARDED_FOR: &str = "quorate-forwarded-for";
+
+/// Header with the name of the tenant that the caller has chosen.
+const TENANT: &str = "quorate-tenant";
+
+#[derive(Clone, Debug)]
+pub struct AuthorizedTransport {
+    transport: Arc<dyn Transport>,
+    token: Option<Token>,
+    tenant: Option<HeaderValue>,
+    is_forwarding: bool,
+    forwarded_for: Option<HeaderValue>,
+    /// Lets the server answer the writes of a Channel in any order.
+    pub(crate) is_unordered: bool,
+}
+
+impl AuthorizedTransport {
+    pub(super) fn new(
+        transport: Arc<dyn Transport>,
+        token: Option<Token>,
+        tenant: Option<HeaderValue>,
+        credentials: &Credentials,
+    ) -> AuthorizedTransport {
+        let forwarded_for = credentials.last_sender.lock().and_then(|address| address.to_string().try_into().ok());
+        let is_forwarding = credentials.is_forwarding;
+        AuthorizedTransport { transport, token, tenant, is_forwarding, forwarded_for, is_unordered: false }
+    }
+
+    pub(crate) fn token(&self) -> Option<&Token> {
+        self.token.as_ref()
+    }
+
+    /// Makes a call with one request and one response.
+    pub(crate) fn unary<Q: RequestMessage>(
+        self,
+        timeout: Duration,
+        request: Q,
+    ) -> impl Future<Output = Result<Q::Response, Status>> {
+        self.open(Some(timeout), stream::iter([request])).and_then(Responses::single)
+    }
+
+    /// Starts a call of the method to which the requests belong.
+    pub(crate) fn open<Q: RequestMessage>(
+        self,
+        timeout: Option<Duration>,
+        requests: impl Stream<Item = Q> + Send + Unpin + 'static,
+    ) -> impl Future<Output = Result<Responses<Q::Response>, Status>> {
+        self.open_with::<Q>(timeout, Box::new(RequestStream(requests)))
+    }
+
+    /// As [`AuthorizedTransport::open`], for a source that makes requests of the type `Q` in the form that is needed.
+    pub(crate) fn open_with<Q: RequestMessage>(
+        self,
+        timeout: Option<Duration>,
+        requests: Box<dyn Requests>,
+    ) -> impl Future<Output = Result<Responses<Q::Response>, Status>> {
+        let call = Call { method: Q::METHOD, metadata: self.metadata(), timeout, requests };
+        self.transport.call(call).map_ok(Responses::new)
+    }
+
+    fn metadata(&self) -> HeaderMap {
+        let mut metadata = HeaderMap::new();
+        if self.is_unordered {
+            metadata.insert("quorate-unordered", HeaderValue::from_static("1"));
+        }
+        if let Some(token) = &self.token {
+            metadata.insert(AUTHORIZATION, token.authorization());
+        }
+        if let Some(tenant) = &self.tenant {
+            metadata.insert(TENANT, tenant.clone());
+        }
+        if self.is_forwarding {
+            metadata.insert(FORWARDED, HeaderValue::from_static("1"));
+        }
+        if let Some(address) = &self.forwarded_for {
+            metadata.insert(FORWARDED_FOR, address.clone());
+        }
+        metadata
+    }
+}
+
+struct RequestStream<S>(S);
+
+impl<S: Stream<Item: RequestMessage> + Send + Unpin> Requests for RequestStream<S> {
+    fn poll_request(&mut self, context: &mut Context<'_>) -> Poll<Option<Request>> {
+        self.0.poll_next_unpin(context).map(|request| request.map(RequestMessage::into_variant))
+    }
+}
