@@ -18,7 +18,7 @@ use crate::core::observed_state::ObservedState;
 use crate::core::request_ids::RequestIds;
 use crate::core::{self, Core, backoff};
 use crate::credentials::Credentials;
-use crate::transport::CallTransport;
+use crate::dispatch::Dispatch;
 use crate::watch::StartRules;
 use crate::{Client, Tls};
 
@@ -297,13 +297,13 @@ impl Builder {
             has_independent_calls: self.has_independent_calls,
             cache_start: self.cache_start,
         });
-        let transport = match self.access {
-            Access::Unary => CallTransport::Unary,
-            Access::Channel => CallTransport::Channels(Arc::default()),
+        let dispatch = match self.access {
+            Access::Unary => Dispatch::Unary,
+            Access::Channel => Dispatch::Channels(Arc::default()),
         };
         Client {
             core,
-            transport,
+            dispatch,
             root: Chroot::default(),
             timeline_id: None,
             forwarded_for: None,

@@ -10,7 +10,7 @@ use v1::multi_operation::Operation as Change;
 use v1::multi_result::Result as Outcome;
 use v1::read_operation::Operation as Read;
 
-use crate::transport::operation::{WireOperation, WireReply};
+use crate::dispatch::operation::{WireOperation, WireReply};
 use crate::{Error, Reason};
 
 /// The prefix begins with a slash and does not end with one; `None` is the whole tree.

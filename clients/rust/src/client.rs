@@ -6,7 +6,7 @@ use crate::chroot::Chroot;
 use crate::core::Core;
 use crate::core::request_ids::RequestIds;
 use crate::credentials::Credentials;
-use crate::transport::CallTransport;
+use crate::dispatch::Dispatch;
 use crate::{Error, Header, Reason, Timeline};
 
 /// Access to an ensemble. Cheap to clone; clones share everything.
@@ -19,7 +19,7 @@ use crate::{Error, Header, Reason, Timeline};
 #[derive(Clone, Debug)]
 pub struct Client {
     pub(crate) core: Arc<Core>,
-    pub(crate) transport: CallTransport,
+    pub(crate) dispatch: Dispatch,
     pub(crate) root: Chroot,
     /// Set by [`Client::of_timeline`]. `None` for the ensemble's present timeline.
     pub(crate) timeline_id: Option<u64>,
@@ -157,11 +157,11 @@ impl Client {
     /// belongs to a [`crate::Session`], the new client is [unary](Client::unary) and has no streams.
     #[must_use]
     pub fn with_own_channels(&self) -> Client {
-        let transport = match self.transport {
-            CallTransport::Channels(_) => CallTransport::Channels(Arc::default()),
-            CallTransport::Unary | CallTransport::Session(_) => CallTransport::Unary,
+        let dispatch = match self.dispatch {
+            Dispatch::Channels(_) => Dispatch::Channels(Arc::default()),
+            Dispatch::Unary | Dispatch::Session(_) => Dispatch::Unary,
         };
-        Client { transport, ..self.clone() }
+        Client { dispatch, ..self.clone() }
     }
 
     /// Returns a client with connections and [Channels](Client::with_own_channels) of its own, for a program with one
@@ -176,7 +176,7 @@ impl Client {
     /// everything else with this client, but has no session. For clients that make few calls: they open no Channels.
     #[must_use]
     pub fn unary(&self) -> Client {
-        Client { transport: CallTransport::Unary, ..self.clone() }
+        Client { dispatch: Dispatch::Unary, ..self.clone() }
     }
 
     /// Header of the last reply to any call or watch: the server that sent it, and its state.
@@ -200,9 +200,9 @@ impl Client {
 
     /// Generator of request ids for this client's writes; `None` if its writes have none.
     pub(crate) fn request_ids(&self) -> Option<&Arc<RequestIds>> {
-        match &self.transport {
-            CallTransport::Unary | CallTransport::Channels(_) => self.core.ids.as_ref(),
-            CallTransport::Session(transport) => transport.ids.as_ref(),
+        match &self.dispatch {
+            Dispatch::Unary | Dispatch::Channels(_) => self.core.ids.as_ref(),
+            Dispatch::Session(session) => session.ids.as_ref(),
         }
     }
 

@@ -18,9 +18,9 @@ use crate::connection::authorized_transport::AuthorizedTransport;
 use crate::connection::connection_pool::ConnectionPool;
 use crate::connection::{Connection, ConnectionManager};
 use crate::credentials::Credentials;
-use crate::transport::ClientChannels;
-use crate::transport::channel::{Attachment, Channel, StallTimeout};
-use crate::transport::request::no_reply_error;
+use crate::dispatch::ClientChannels;
+use crate::dispatch::channel::{Attachment, Channel, StallTimeout};
+use crate::dispatch::request::no_reply_error;
 use crate::watch::StartRules;
 use crate::{Error, Header, Reason, Timeline};
 

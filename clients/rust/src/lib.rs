@@ -47,6 +47,7 @@ mod cluster;
 mod connection;
 mod core;
 mod credentials;
+mod dispatch;
 mod environment;
 mod error;
 #[cfg(test)]
@@ -60,7 +61,6 @@ mod session;
 pub mod testing;
 #[cfg(test)]
 mod tests;
-mod transport;
 mod watch;
 mod znode;
 

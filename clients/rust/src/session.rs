@@ -18,10 +18,10 @@ pub use self::connection_state::{ConnectionState, ConnectionStates};
 pub(crate) use self::handle::SessionHandle;
 use crate::core::backoff::Backoff;
 use crate::core::request_ids::RequestIds;
-use crate::transport::channel::Attachment;
-use crate::transport::operation::{WireOperation, WireReply};
-use crate::transport::request::Response;
-use crate::transport::{CallTransport, SessionTransport};
+use crate::dispatch::channel::Attachment;
+use crate::dispatch::operation::{WireOperation, WireReply};
+use crate::dispatch::request::Response;
+use crate::dispatch::{Dispatch, SessionChannel};
 use crate::{CallOptions, Client, Error, Reason, SessionCredential, SessionState};
 
 /// Maximum number of calls in flight in a session. The servers store the results of its last 256 writes. With more
@@ -126,9 +126,8 @@ impl Client {
     /// Returns this client without its session, if it has one. Operations on other sessions then also work after that
     /// session has ended.
     fn without_session(&self) -> Client {
-        let transport =
-            if let CallTransport::Session(_) = self.transport { CallTransport::Unary } else { self.transport.clone() };
-        Client { transport, ..self.clone() }
+        let dispatch = if let Dispatch::Session(_) = self.dispatch { Dispatch::Unary } else { self.dispatch.clone() };
+        Client { dispatch, ..self.clone() }
     }
 
     /// Closes a session and deletes its ephemeral znodes in the same txn. Returns the zxid of that txn, or of a later
@@ -181,11 +180,11 @@ impl Session {
         let channel = core.new_session_channel(attachment, outstanding_max, raw.timeout / pace.stalls);
         channel.start();
         let ids = core.idempotent_writes.then(RequestIds::for_session);
-        let transport =
-            Arc::new(SessionTransport { channel, ids, credential: raw.credential.clone(), state, alive_until });
-        let client = Client { transport: CallTransport::Session(Arc::clone(&transport)), ..opener.clone() };
+        let session_channel =
+            Arc::new(SessionChannel { channel, ids, credential: raw.credential.clone(), state, alive_until });
+        let client = Client { dispatch: Dispatch::Session(Arc::clone(&session_channel)), ..opener.clone() };
         let (end, ended) = oneshot::channel();
-        let handle = SessionHandle::new(client, &transport);
+        let handle = SessionHandle::new(client, &session_channel);
         // The task ends with the session: when `end` is used or dropped, or when the server reports the end of the
         // session.
         tokio::spawn(keep_alive(
@@ -320,7 +319,7 @@ async fn keep_alive(
     mut end: oneshot::Receiver<oneshot::Sender<Result<(), Error>>>,
 ) {
     let SessionHandle { client, mut state, .. } = handle;
-    let CallTransport::Session(transport) = &client.transport else { return };
+    let Dispatch::Session(session_channel) = &client.dispatch else { return };
     let keep_alive_loop = async {
         let mut failures = 0;
         loop {
@@ -350,12 +349,14 @@ async fn keep_alive(
                     match SessionState::from_wire(kept.state()) {
                         // The leader heard of the request after `requested_at`. Replies to other calls prove nothing.
                         SessionState::Connected => drop(alive_until.send_replace(requested_at + raw.timeout)),
-                        state => transport.on_state(state),
+                        state => session_channel.on_state(state),
                     }
                 }
                 Ok(_) => {}
                 Err(error) => {
-                    SessionState::from_error(error.reason()).into_iter().for_each(|state| transport.on_state(state));
+                    SessionState::from_error(error.reason())
+                        .into_iter()
+                        .for_each(|state| session_channel.on_state(state));
                     failures += 1;
                     let is_urgent = error.is_retryable() || clock::now() < *alive_until.borrow();
                     let wait = if is_urgent {
@@ -382,7 +383,7 @@ async fn keep_alive(
         Ok(closed) => closed.map(|_| ()),
         Err(_) => Err(Error::new(Reason::Timeout, "the close request timed out; the session will expire")),
     };
-    transport.on_state(SessionState::Closed);
+    session_channel.on_state(SessionState::Closed);
     if let Some(result) = close_request {
         // Fails if the caller no longer waits.
         let _ = result.send(outcome);

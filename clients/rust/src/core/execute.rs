@@ -11,11 +11,11 @@ use tokio::time::{Instant, timeout_at};
 use crate::core::backoff::Backoff;
 use crate::core::request_ids::RequestIdGuard;
 use crate::core::{Core, TIMEOUT_MAX};
+use crate::dispatch::channel::{Channel, may_wait_for_room};
+use crate::dispatch::operation::{self, WireOperation};
+use crate::dispatch::request::{FailedAttempt, Request, Response, after_doubt, no_reply_error, stall_error};
+use crate::dispatch::{Dispatch, unary};
 use crate::session::clock;
-use crate::transport::channel::{Channel, may_wait_for_room};
-use crate::transport::operation::{self, WireOperation};
-use crate::transport::request::{FailedAttempt, Request, Response, after_doubt, no_reply_error, stall_error};
-use crate::transport::{CallTransport, unary};
 use crate::{CallOptions, Client, Error, Reason, Span};
 
 /// Minimum remaining time for another attempt at a write. With less, the reply may arrive too late, and the outcome of
@@ -166,9 +166,9 @@ impl Client {
             tracing::debug!(%error, ?wait, "retrying call");
             tokio::time::sleep(wait).await;
             // A session's writes take effect in order, so a write is not sent again once later calls were made.
-            if let CallTransport::Session(transport) = &self.transport
+            if let Dispatch::Session(session) = &self.dispatch
                 && is_write
-                && transport.channel.last_call_number() != call_number
+                && session.channel.last_call_number() != call_number
             {
                 return Err(error);
             }
@@ -191,14 +191,12 @@ impl Client {
 
     /// Returns `None` for a request that needs a call of its own.
     fn channel_for(&self, request: &mut Request, failures: u32) -> Option<&Channel> {
-        match &self.transport {
-            CallTransport::Unary => None,
-            CallTransport::Channels(_)
-                if self.core.has_independent_calls && !self.may_share_channel(request, failures) =>
-            {
+        match &self.dispatch {
+            Dispatch::Unary => None,
+            Dispatch::Channels(_) if self.core.has_independent_calls && !self.may_share_channel(request, failures) => {
                 None
             }
-            CallTransport::Channels(channels) => {
+            Dispatch::Channels(channels) => {
                 let channels = channels.get_or_init(|| self.core.new_channels());
                 Some(if request.is_write {
                     &channels.writes
@@ -210,7 +208,7 @@ impl Client {
                     &channels.reads
                 })
             }
-            CallTransport::Session(transport) => Some(&transport.channel),
+            Dispatch::Session(session) => Some(&session.channel),
         }
     }
 

@@ -10,7 +10,7 @@ use quorate_proto::v1;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::RequestId;
-use crate::transport::operation::{self, WireOperation};
+use crate::dispatch::operation::{self, WireOperation};
 
 /// Maximum span of the sequence numbers in flight. The ensemble stores the results of a client's last 256 writes. So a
 /// write in this span can be sent again: its result is still stored.
@@ -26,7 +26,7 @@ pub(crate) struct RequestIds {
     client_id: Bytes,
     window: Mutex<Window>,
     /// Limits the span of the sequence numbers in flight: the permit of a write is returned when this write and all
-    /// earlier writes are finished. `None` within a session, whose [`crate::transport::channel::Channel`] limits its
+    /// earlier writes are finished. `None` within a session, whose [`crate::dispatch::channel::Channel`] limits its
     /// calls in flight and keeps their order.
     permits: Option<Semaphore>,
     /// Wakers of Channels whose next write needs a permit.

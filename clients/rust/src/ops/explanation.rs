@@ -7,7 +7,7 @@ use quorate_proto::v1;
 use super::rpc::{Reply, Rpc, RpcOperation};
 use crate::Client;
 use crate::connection::authorized_transport::AuthorizedTransport;
-use crate::transport::operation::raise_min_zxid;
+use crate::dispatch::operation::raise_min_zxid;
 
 impl Client {
     /// Has a server try each action at a path without changing anything, and say why it is allowed or not. Needs no

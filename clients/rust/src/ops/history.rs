@@ -7,7 +7,7 @@ use tonic::Status;
 
 use super::rpc::{Reply, Rpc, RpcOperation};
 use crate::connection::authorized_transport::AuthorizedTransport;
-use crate::transport::operation::raise_min_zxid;
+use crate::dispatch::operation::raise_min_zxid;
 use crate::{Author, CallOptions, Client, Event, ZnodeKind};
 
 impl Client {

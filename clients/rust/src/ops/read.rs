@@ -5,8 +5,8 @@ use quorate_proto::v1;
 use super::call::Call;
 use super::wire::Wire;
 use crate::Client;
+use crate::dispatch::operation::{WireOperation, WireReply};
 use crate::reply::{self, Children, Count, Ephemerals, Existence, Granted, MultiReadReply, Synced, Znode, ZnodeAcl};
-use crate::transport::operation::{WireOperation, WireReply};
 
 impl Client {
     /// Reads the data and the stat of a znode.

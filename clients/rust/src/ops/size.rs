@@ -6,7 +6,7 @@ use quorate_proto::v1;
 
 use super::rpc::{Reply, Rpc, RpcOperation};
 use crate::connection::authorized_transport::AuthorizedTransport;
-use crate::transport::operation::raise_min_zxid;
+use crate::dispatch::operation::raise_min_zxid;
 use crate::{CallOptions, Client};
 
 /// How many times the usual time limit a measurement gets. Ten million znodes take seconds on an idle server, and a

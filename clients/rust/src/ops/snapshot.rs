@@ -17,8 +17,8 @@ use crate::connection::Connection;
 use crate::connection::authorized_transport::AuthorizedTransport;
 use crate::connection::responses::Responses;
 use crate::core::Core;
+use crate::dispatch::operation::raise_min_zxid;
 use crate::reply::header::Header;
-use crate::transport::operation::raise_min_zxid;
 use crate::{CallOptions, Client, Error, Reason};
 
 /// Default time limit until the metadata arrives. Before that, the server writes the snapshot to its disk.

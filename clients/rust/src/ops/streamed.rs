@@ -12,7 +12,7 @@ use quorate_proto::v1;
 use crate::connection::Connection;
 use crate::connection::authorized_transport::AuthorizedTransport;
 use crate::connection::responses::Responses;
-use crate::transport::operation::raise_min_zxid;
+use crate::dispatch::operation::raise_min_zxid;
 use crate::{CallOptions, Client, Error, Reason};
 
 /// A message of the stream.

@@ -1,7 +1,7 @@
 //! `Wire`: conversion of an operation to the protocol. It seals [`super::Operation`], since the conversion is not part
 //! of the API.
 
-use crate::transport::operation::{WireOperation, WireReply};
+use crate::dispatch::operation::{WireOperation, WireReply};
 
 pub trait Wire: Send + 'static {
     type Output: Send;

@@ -4,8 +4,8 @@ use quorate_proto::v1;
 
 use super::call::Call;
 use super::wire::Wire;
+use crate::dispatch::operation::{WireOperation, WireReply};
 use crate::reply::{self, Created, Deleted, MultiReply, Updated};
-use crate::transport::operation::{WireOperation, WireReply};
 use crate::{Acl, Client, CreateMode, Data};
 
 impl Client {

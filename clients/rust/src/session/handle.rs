@@ -6,9 +6,9 @@ use std::sync::Arc;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use crate::dispatch::SessionChannel;
 use crate::session::clock::{self, sleep_until};
 use crate::session::roll_call::RollCall;
-use crate::transport::SessionTransport;
 use crate::{Client, Error, Reason, SessionState};
 
 #[derive(Clone, Debug)]
@@ -23,12 +23,12 @@ pub(crate) struct SessionHandle {
 }
 
 impl SessionHandle {
-    /// `transport` is that of the client.
-    pub(crate) fn new(client: Client, transport: &SessionTransport) -> SessionHandle {
-        let (state, alive_until) = (transport.state.clone(), transport.alive_until.clone());
+    /// `session_channel` is that of the client.
+    pub(crate) fn new(client: Client, session_channel: &SessionChannel) -> SessionHandle {
+        let (state, alive_until) = (session_channel.state.clone(), session_channel.alive_until.clone());
         SessionHandle {
             client,
-            session_id: transport.credential.session_id,
+            session_id: session_channel.credential.session_id,
             roll_call: Arc::default(),
             state,
             alive_until,

@@ -19,8 +19,8 @@ use crate::connection::{Connection, ConnectionManager};
 use crate::core::Core;
 use crate::core::backoff::Backoff;
 use crate::credentials::token::Token;
+use crate::dispatch::request::stall_error;
 use crate::health::Upkeep;
-use crate::transport::request::stall_error;
 use crate::{Error, Reason, Timeline};
 
 /// An item of one of the watches.

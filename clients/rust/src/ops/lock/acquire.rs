@@ -14,8 +14,8 @@ use super::{Hold, LockMode};
 use crate::core::TIMEOUT_MAX;
 use crate::core::backoff::Backoff;
 use crate::core::request_ids::RequestIdGuard;
+use crate::dispatch::{Dispatch, SessionChannel};
 use crate::session::{SessionHandle, clock};
-use crate::transport::{CallTransport, SessionTransport};
 use crate::{Acl, CallOptions, Client, Data, Error, Reason, SessionCredential};
 
 /// The longest wait that the servers accept in one call.
@@ -121,19 +121,19 @@ impl AcquireLock {
         AcquireLock { options, ..self }
     }
 
-    async fn send_in_session(mut self, transport: Arc<SessionTransport>) -> Result<Acquired, Error> {
+    async fn send_in_session(mut self, session_channel: Arc<SessionChannel>) -> Result<Acquired, Error> {
         let started = Instant::now();
-        self.options.session = Some(transport.credential.clone());
-        let session = SessionHandle::new(self.client.clone(), &transport);
+        self.options.session = Some(session_channel.credential.clone());
+        let session = SessionHandle::new(self.client.clone(), &session_channel);
         self.message.own_keep_alives = true;
         let is_managed = self.options.request_id.is_none() && !self.message.keep_place;
-        let Some(ids) = transport.ids.as_ref().filter(|_| is_managed) else {
+        let Some(ids) = session_channel.ids.as_ref().filter(|_| is_managed) else {
             return session.while_alive(self.call(started, self.wait)).await;
         };
         let mut restarts = 0..RESTARTS_MAX;
         loop {
             let (unfinished, id) = RequestIdGuard::begin_in_session(ids);
-            let (path, credential) = (self.message.path.clone(), transport.credential.clone());
+            let (path, credential) = (self.message.path.clone(), session_channel.credential.clone());
             let hold = Some(Hold { path, session: credential, sequence: id.sequence, owns_session: false });
             let mut place = Place { session: session.clone(), hold, has_joined: true, runtime: Handle::current() };
             self.options.request_id = Some(id);
@@ -199,7 +199,7 @@ impl AcquireLock {
         };
         let session = SessionCredential { session_id: session.session_id, secret: session.secret };
         let mut valid = delay + Duration::from_millis(response.valid_ms.into());
-        if let CallTransport::Session(own) = &client.transport
+        if let Dispatch::Session(own) = &client.dispatch
             && message.own_keep_alives
         {
             valid = valid.max(started.elapsed() + (*own.alive_until.borrow() - clock::now()));
@@ -219,9 +219,9 @@ impl IntoFuture for AcquireLock {
     type IntoFuture = BoxFuture<'static, Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
-        match self.client.transport.clone() {
-            CallTransport::Session(transport) if self.options.session.is_none() => {
-                Box::pin(self.send_in_session(transport))
+        match self.client.dispatch.clone() {
+            Dispatch::Session(session_channel) if self.options.session.is_none() => {
+                Box::pin(self.send_in_session(session_channel))
             }
             _ => Box::pin(async move { self.call(Instant::now(), self.wait).await }),
         }

@@ -10,8 +10,8 @@ use crate::connection::{Connection, ConnectionManager};
 use crate::core::TIMEOUT_MAX;
 use crate::core::execute::wait_before_retry;
 use crate::credentials::token::Token;
+use crate::dispatch::request::{no_reply_error, stall_error};
 use crate::ops::rpc::Reply;
-use crate::transport::request::{no_reply_error, stall_error};
 use crate::{Client, Error, Reason};
 
 /// What the copies of a call change.

@@ -15,8 +15,8 @@ use super::LockMode;
 use super::attempts::{Answered, Attempts, Effect};
 use crate::connection::ConnectionManager;
 use crate::connection::responses::Responses;
+use crate::dispatch::operation::raise_min_zxid;
 use crate::health::{Upkeep, WhenStale};
-use crate::transport::operation::raise_min_zxid;
 use crate::{CallOptions, Client, Consistency, Error, Health, Timeline};
 
 /// Time without a message after which the client asks again. A server sends nothing while the holders stay, so only a

@@ -1,4 +1,4 @@
-//! `CallTransport`: how a client's calls reach the servers.
+//! `Dispatch`: whether a client's operations become unary calls, or travel on a Channel.
 
 pub(crate) mod channel;
 pub(crate) mod operation;
@@ -15,12 +15,12 @@ use crate::core::request_ids::RequestIds;
 use crate::{SessionCredential, SessionState};
 
 #[derive(Clone, Debug)]
-pub(crate) enum CallTransport {
+pub(crate) enum Dispatch {
     /// One gRPC call for each operation.
     Unary,
     /// Created by the first call.
     Channels(Arc<OnceLock<ClientChannels>>),
-    Session(Arc<SessionTransport>),
+    Session(Arc<SessionChannel>),
 }
 
 /// The Channels of a client without a session. Replies on a Channel arrive in order, so calls that wait for different
@@ -38,7 +38,7 @@ pub(crate) struct ClientChannels {
 
 /// The Channel of a session.
 #[derive(Debug)]
-pub(crate) struct SessionTransport {
+pub(crate) struct SessionChannel {
     pub(crate) channel: Channel,
     /// Request ids of the session's writes; `None` if writes are not idempotent.
     pub(crate) ids: Option<Arc<RequestIds>>,
@@ -47,7 +47,7 @@ pub(crate) struct SessionTransport {
     pub(crate) alive_until: watch::Receiver<Instant>,
 }
 
-impl SessionTransport {
+impl SessionChannel {
     /// Closes the Channel if the session has ended.
     pub(crate) fn on_state(&self, state: SessionState) {
         if state.is_final() {

@@ -15,8 +15,8 @@ use tokio::time::Instant;
 use super::batch::Batch;
 use crate::core::request_ids::RequestIdGuard;
 use crate::credentials::token::Token;
-use crate::transport::operation::{WireOperation, WireReply, is_large, require_min_zxid, state_doubt};
-use crate::transport::request::{FailedAttempt, Request, after_doubt, no_reply_error};
+use crate::dispatch::operation::{WireOperation, WireReply, is_large, require_min_zxid, state_doubt};
+use crate::dispatch::request::{FailedAttempt, Request, after_doubt, no_reply_error};
 use crate::{Error, Reason};
 
 /// Only a single operation makes a message longer, because a server that is short of memory lets such a message wait.

@@ -16,10 +16,10 @@ use super::batch::Batch;
 use super::shared::Shared;
 use super::state::is_keep_alive;
 use crate::connection::Connection;
+use crate::dispatch::operation::{self, WireOperation, WireReply};
+use crate::dispatch::request::{after_doubt, no_reply_error, stall_error};
+use crate::dispatch::unary;
 use crate::session::clock;
-use crate::transport::operation::{self, WireOperation, WireReply};
-use crate::transport::request::{after_doubt, no_reply_error, stall_error};
-use crate::transport::unary;
 use crate::{Error, Header, Reason, SessionState, Timeline};
 
 /// Number of times that a repeatable call is sent at once. A proxy that takes its servers in turn passes some calls to

@@ -28,7 +28,7 @@ use self::state::CallId;
 pub(crate) use self::state::may_wait_for_room;
 use self::tasks::{expire_calls, run_stream_task};
 use crate::core::Core;
-use crate::transport::request::{FailedAttempt, Request, Response};
+use crate::dispatch::request::{FailedAttempt, Request, Response};
 use crate::{Error, Reason, SessionState};
 
 #[derive(Debug)]
@@ -163,8 +163,8 @@ mod tests {
     use tokio::time::Instant;
 
     use super::*;
+    use crate::dispatch::operation::WireOperation;
     use crate::fake::FakeEnsemble;
-    use crate::transport::operation::WireOperation;
 
     #[tokio::test]
     async fn queued_call_starts_the_tasks() {

@@ -20,8 +20,8 @@ use super::unary_calls::UnaryCalls;
 use crate::connection::Connection;
 use crate::connection::authorized_transport::AuthorizedTransport;
 use crate::core::backoff::Backoff;
-use crate::transport::operation::WireReply;
-use crate::transport::request::stall_error;
+use crate::dispatch::operation::WireReply;
+use crate::dispatch::request::stall_error;
 use crate::{Error, Reason, SessionState};
 
 /// Time after which a stream without response headers may be stuck in a proxy. A server sends them at once.

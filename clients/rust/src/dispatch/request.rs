@@ -1,10 +1,10 @@
-//! `Request`: an attempt at a call, as given to a transport; `Response` and `FailedAttempt`: its result.
+//! `Request`: an attempt at a call, on a Channel or as a unary call; `Response` and `FailedAttempt`: its result.
 
 use quorate_proto::v1;
 use tokio::time::Instant;
 
 use crate::core::request_ids::RequestIdGuard;
-use crate::transport::operation::{WireOperation, WireReply};
+use crate::dispatch::operation::{WireOperation, WireReply};
 use crate::{Error, Reason};
 
 #[derive(Debug)]
@@ -33,7 +33,7 @@ pub(crate) struct FailedAttempt {
     pub(crate) error: Error,
     /// The operation of the request, if another attempt is possible.
     pub(crate) operation: Option<WireOperation>,
-    /// Number of the call on its [`crate::transport::channel::Channel`]; 0 if the call was not made on a Channel.
+    /// Number of the call on its [`crate::dispatch::channel::Channel`]; 0 if the call was not made on a Channel.
     pub(crate) call_number: u64,
     /// [`Request::request_id`], if another attempt is possible.
     pub(crate) request_id: Option<RequestIdGuard>,

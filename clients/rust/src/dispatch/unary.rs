@@ -1,5 +1,5 @@
-//! Unary transport: one gRPC call for each operation. Proxies can log and route each call, but a call costs more than
-//! an operation on a [`crate::transport::channel::Channel`].
+//! Unary calls: one gRPC call for each operation. Proxies can log and route each call, but a call costs more than
+//! an operation on a [`crate::dispatch::channel::Channel`].
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use tonic::Status;
 
 use crate::connection::authorized_transport::AuthorizedTransport;
 use crate::connection::{Connection, ConnectionManager};
-use crate::transport::operation::{WireOperation, WireReply};
+use crate::dispatch::operation::{WireOperation, WireReply};
 
 /// Sends an operation on `transport`, which belongs to `connection`, and records the header of the reply. Returns the
 /// zxid in the header, and the reply.
