@@ -92,7 +92,8 @@ impl Requests {
             Received::Typed(typed) => M::from_variant(typed)?,
         };
         // The limits of the network apply here, too, so that both kinds of gateways accept the same requests.
-        let bytes = framing::check_length(message.encoded_len(), self.bytes_max).map_err(receive_failure)?;
+        let bytes = framing::check_length(message.encoded_len(), self.bytes_max)
+            .map_err(|error| receive_failure(error.into()))?;
         if let Some(fields) = RepeatedFields::to_count::<M>(bytes) {
             fields.check(&message.encode_to_vec()).map_err(|refusal| error::refused(&refusal))?;
         }

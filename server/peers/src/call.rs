@@ -12,9 +12,10 @@ use bytes::Bytes;
 use h2::client::ResponseFuture;
 use h2::{PingPong, Reason, RecvStream, SendStream};
 use http::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue, TE};
+use quorate_proto::rpc::framing::{Deframer, PrefixError};
 use thiserror::Error;
 
-use super::codec::{AssembleError, Assembler, Pieces, PiecesMut, Unsent};
+use super::codec::{Pieces, PiecesMut, Unsent};
 use super::hello::CallKind;
 use super::limits;
 use super::socket::{Arrived, Io};
@@ -32,7 +33,7 @@ pub(super) enum CallError {
     #[error("connection failed: {0}")]
     Http(#[from] h2::Error),
     #[error(transparent)]
-    Assemble(#[from] AssembleError),
+    Prefix(#[from] PrefixError),
     #[error("the connection was closed within a message")]
     Truncated,
     #[error("the connection was closed")]
@@ -82,7 +83,7 @@ pub(super) struct Call {
     /// `None` after [`Call::finish`].
     sender: Option<SendStream<Pieces>>,
     receiver: Receiver,
-    assembler: Assembler,
+    deframer: Deframer,
     unsent: Unsent,
     arrived: Arrived,
 }
@@ -150,7 +151,7 @@ impl Call {
             http2_ended: false,
             sender: Some(sender),
             receiver,
-            assembler: Assembler::new(limits::HELLO_BYTES_MAX),
+            deframer: Deframer::new(limits::HELLO_BYTES_MAX),
             unsent: Unsent::default(),
             arrived,
         }
@@ -158,7 +159,7 @@ impl Call {
 
     /// Sets the maximum size of received messages.
     pub(super) fn set_message_bytes_max(&mut self, bytes_max: usize) {
-        self.assembler.set_bytes_max(bytes_max);
+        self.deframer.set_bytes_max(bytes_max);
     }
 
     /// Returns the means to ping the other end. Can be called once.
@@ -197,12 +198,12 @@ impl Call {
     pub(super) fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Result<Option<Bytes>, CallError>> {
         let mut is_driven = false;
         loop {
-            if let Some(message) = self.assembler.next()? {
+            if let Some(message) = self.deframer.next_message()? {
                 return Poll::Ready(Ok(Some(message)));
             }
             match self.poll_data(cx)? {
-                Poll::Ready(Some(data)) => self.assembler.push(data)?,
-                Poll::Ready(None) if self.assembler.is_in_message() => return Poll::Ready(Err(CallError::Truncated)),
+                Poll::Ready(Some(data)) => self.deframer.push(data),
+                Poll::Ready(None) if self.deframer.begun_bytes() > 0 => return Poll::Ready(Err(CallError::Truncated)),
                 Poll::Ready(None) => return Poll::Ready(Ok(None)),
                 Poll::Pending if self.http2_ended => return Poll::Ready(Err(CallError::Ended)),
                 Poll::Pending if is_driven => return Poll::Pending,

@@ -3,7 +3,6 @@
 //! Records are most of the data. Large records are encoded without a copy, and all records are decoded without a copy.
 //! Received messages are not trusted: every number must be in range, and every record is parsed as a frame.
 
-mod assembler;
 mod from_wire;
 mod pieces;
 mod round_trip;
@@ -14,7 +13,6 @@ use quorate_types::codec::DecodeError as FieldError;
 use quorate_types::frame::FrameError;
 use thiserror::Error;
 
-pub(super) use assembler::{AssembleError, Assembler};
 pub(super) use from_wire::{epoch_end, message_from_leader, message_from_learner, notification};
 pub(super) use pieces::{Pieces, PiecesMut, Unsent};
 pub use round_trip::round_trip;

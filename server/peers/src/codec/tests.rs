@@ -6,13 +6,13 @@ use proptest::option;
 use proptest::prelude::*;
 use prost::Message as _;
 use quorate_proto::peer::v1;
+use quorate_proto::rpc::framing::{Deframer, PREFIX_BYTES};
 use quorate_types::{Epoch, FoundingId, Frame, FrameKind, LogPosition, Role, ServerId, TimelineId, Zxid};
 use quorate_zab::{
     Ancestor, Digest, Lineage, Member, MemberRole, Members, Message, Notification, Plan, Provenance, Refusal, Vote,
     VotingStatus,
 };
 
-use super::assembler::PREFIX_BYTES;
 use super::*;
 
 fn epoch() -> impl Strategy<Value = Epoch> {
@@ -171,9 +171,9 @@ fn transfer(messages: &[Message]) -> Vec<Bytes> {
     let bounds: usize = messages.iter().map(|message| message_bytes(message) + PREFIX_BYTES).sum();
     let mut pieces = out.take(&Unsent::default());
     assert!(pieces.remaining() <= bounds, "{} bytes, more than the estimate {bounds}", pieces.remaining());
-    let mut assembler = Assembler::new(usize::MAX);
-    assembler.push(pieces.copy_to_bytes(pieces.remaining())).unwrap();
-    std::iter::from_fn(|| assembler.next().unwrap()).collect()
+    let mut deframer = Deframer::new(usize::MAX);
+    deframer.push(pieces.copy_to_bytes(pieces.remaining()));
+    std::iter::from_fn(|| deframer.next_message().unwrap()).collect()
 }
 
 proptest! {

@@ -3,10 +3,10 @@
 use bytes::{BufMut, Bytes, BytesMut};
 use prost::{encode_length_delimiter, length_delimiter_len};
 use quorate_proto::peer::v1;
+use quorate_proto::rpc::framing::PREFIX_BYTES;
 use quorate_types::{Epoch, Frame, LogPosition, Role};
 use quorate_zab::{Ancestor, Digest, Message, Notification, Plan, Provenance, Refusal, VotingStatus};
 
-use super::assembler::PREFIX_BYTES;
 use super::pieces::PiecesMut;
 use v1::session_request::Body as Request;
 use v1::session_response::Body as Response;
