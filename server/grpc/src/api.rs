@@ -115,7 +115,7 @@ impl Api {
     }
 
     /// Serves one connection until it ends or is closed. Once `shutdown` is cancelled, pending calls may take up to
-    /// [`Config::connection_age_grace`]. `identities` are those in the client's certificate.
+    /// [`Config::shutdown_grace`]. `identities` are those in the client's certificate.
     ///
     /// # Errors
     /// If the client violates HTTP, or the connection breaks.
@@ -160,7 +160,7 @@ impl Api {
         shutdown: CancellationToken,
     ) -> hyper::Result<()> {
         loop {
-            let closing = wait_for_close(Arc::clone(&self.config), connection.clone(), shutdown.clone());
+            let closing = wait_for_close(connection.clone(), shutdown.clone());
             let close_mode = tokio::select! {
                 biased;
                 ended = &mut http => return ended,
@@ -176,7 +176,7 @@ impl Api {
         tokio::select! {
             ended = &mut http => ended,
             () = connection.token().cancelled() => Ok(()),
-            () = tokio::time::sleep(self.config.connection_age_grace) => Ok(()),
+            () = tokio::time::sleep(self.config.shutdown_grace) => Ok(()),
         }
     }
 
@@ -259,18 +259,11 @@ enum CloseMode {
     Retired,
 }
 
-/// Waits until the server has to close the connection: the connection was aborted or is too old, or the server stops.
-async fn wait_for_close(config: Arc<Config>, connection: Connection, shutdown: CancellationToken) -> CloseMode {
-    let aged = async {
-        match config.connection_age_max {
-            Some(age_max) => tokio::time::sleep(age_max).await,
-            None => std::future::pending().await,
-        }
-    };
+/// Waits until the server has to close the connection: the connection was aborted or retired, or the server stops.
+async fn wait_for_close(connection: Connection, shutdown: CancellationToken) -> CloseMode {
     tokio::select! {
         () = connection.token().cancelled() => CloseMode::Immediate,
         () = connection.retired() => CloseMode::Retired,
-        () = aged => CloseMode::Graceful,
         () = shutdown.cancelled() => CloseMode::Graceful,
     }
 }

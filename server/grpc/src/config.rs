@@ -39,11 +39,8 @@ pub struct Config {
     pub keepalive_interval: Duration,
     /// Time after which a connection with an unanswered ping is closed.
     pub keepalive_timeout: Duration,
-    /// Maximum age of a connection, after which its client has to open another one. `None` by default, because streams
-    /// and sessions depend on their connections.
-    pub connection_age_max: Option<Duration>,
-    /// Time for pending calls when a connection is closed gracefully.
-    pub connection_age_grace: Duration,
+    /// Time for pending calls when the server stops.
+    pub shutdown_grace: Duration,
     /// Flow-control window of a stream.
     pub stream_window_bytes: u32,
     /// Polling interval of health watches.
@@ -65,8 +62,7 @@ impl Default for Config {
             http1_idle_timeout: Duration::from_secs(920),
             keepalive_interval: Duration::from_secs(30),
             keepalive_timeout: Duration::from_secs(10),
-            connection_age_max: None,
-            connection_age_grace: Duration::from_secs(10),
+            shutdown_grace: Duration::from_secs(10),
             stream_window_bytes: 256 * 1024,
             health_interval: Duration::from_secs(1),
         }

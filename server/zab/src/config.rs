@@ -12,8 +12,6 @@ pub struct Config {
     pub founding: Members,
     /// The id that this server, as a leader, gives to a history without one. Has to be random in production.
     pub founding_id: FoundingId,
-    /// Breaks ties in an election between logs that end at the same zxid: the greater priority leads.
-    pub priority: u8,
     /// A leader whose counter reaches this value begins a new epoch, without an election. Less than `u32::MAX`, because
     /// records of reconfigurations may still follow. Simulations set a low value, so that they test new epochs.
     pub counter_soft_max: u32,
@@ -32,7 +30,6 @@ impl Config {
             server,
             founding,
             founding_id: FoundingId(server.0.into()),
-            priority: 0,
             counter_soft_max: Config::COUNTER_SOFT_MAX,
             timing: Timing::default(),
             limits: Limits::default(),

@@ -312,7 +312,7 @@ impl Follower {
 
     pub(crate) fn leader_view(&self, local: &Local) -> LeaderView {
         let role = if local.configs.is_voter(local.me()) { Role::Following } else { Role::Observing };
-        let vote = Vote { leader: self.leader, priority: 0, ..local.own_vote() };
+        let vote = Vote { leader: self.leader, ..local.own_vote() };
         LeaderView { role, vote: Some(vote), epoch: self.epoch }
     }
 

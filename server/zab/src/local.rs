@@ -404,7 +404,7 @@ impl Local {
 
     /// This server's vote for itself.
     pub(crate) fn own_vote(&self) -> Vote {
-        Vote { last: self.durable, priority: self.config.priority, leader: self.me() }
+        Vote { last: self.durable, leader: self.me() }
     }
 
     /// Sends a notification with this server's vote or leader, which the receiver answers.

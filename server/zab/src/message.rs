@@ -225,14 +225,12 @@ pub struct Notification {
     pub provenance: Box<Provenance>,
 }
 
-/// A vote for a server as the leader. The greatest vote wins: votes are compared by the end of the log, then by
-/// priority, then by the id of the server.
+/// A vote for a server as the leader. The greatest vote wins: votes are compared by the end of the log, then by the
+/// id of the server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Vote {
     /// The end of the durable log of `leader`.
     pub last: Zxid,
-    /// The configured priority of `leader`, which only breaks ties.
-    pub priority: u8,
     pub leader: ServerId,
 }
 

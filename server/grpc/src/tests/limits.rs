@@ -257,20 +257,19 @@ async fn aborted_connection_ends_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn old_connection_is_closed_after_grace_time() {
-    let config = Config {
-        connection_age_max: Some(std::time::Duration::from_secs(60)),
-        connection_age_grace: std::time::Duration::from_secs(5),
-        ..Config::default()
-    };
+async fn stream_gets_a_grace_time_when_the_server_stops() {
+    let config = Config { shutdown_grace: std::time::Duration::from_secs(5), ..Config::default() };
     let (mut driver, api) = MockDriver::new(config);
-    let client = mock_driver::connect(&api, Connection::new(None, &CancellationToken::new())).await;
+    let shutdown = CancellationToken::new();
+    let connection = Connection::new(None, &CancellationToken::new());
+    let client = mock_driver::connect_until(&api, connection, Vec::new(), shutdown.clone()).await;
     let started = tokio::time::Instant::now();
     let (_requests, stream) = requests::<v1::ChannelRequest>();
     let mut sessions = SessionServiceClient::new(client);
     let (responses, (outbox, _)) = tokio::join!(sessions.channel(stream), driver.opened());
+    shutdown.cancel();
     assert!(responses.unwrap().into_inner().message().await.is_err());
-    assert_eq!(started.elapsed().as_secs(), 65);
+    assert_eq!(started.elapsed().as_secs(), 5);
     assert_eq!(driver.closed().await, outbox.id());
 }
 

@@ -182,9 +182,19 @@ pub(super) async fn connect(api: &Api, connection: Connection) -> Client {
 
 /// Connects a client with these identities in its certificate.
 pub(super) async fn connect_as(api: &Api, connection: Connection, identities: Vec<Identity>) -> Client {
+    connect_until(api, connection, identities, CancellationToken::new()).await
+}
+
+/// The same, for a server that stops when `shutdown` is cancelled.
+pub(super) async fn connect_until(
+    api: &Api,
+    connection: Connection,
+    identities: Vec<Identity>,
+    shutdown: CancellationToken,
+) -> Client {
     let (near, far) = tokio::io::duplex(64 * 1024);
     let api = api.clone();
-    tokio::spawn(async move { api.serve(far, connection, identities, CancellationToken::new()).await });
+    tokio::spawn(async move { api.serve(far, connection, identities, shutdown).await });
     let (send, connection) = hyper::client::conn::http2::Builder::new(TokioExecutor::new())
         .initial_stream_window_size(WINDOW_BYTES)
         .initial_connection_window_size(4 * WINDOW_BYTES)

@@ -117,11 +117,7 @@ pub(crate) fn notification(wire: v1::Notification) -> Result<Notification, Decod
 }
 
 fn vote(vote: v1::Vote) -> Result<Vote, DecodeError> {
-    Ok(Vote {
-        last: Zxid(vote.last_zxid),
-        priority: u8::try_from(vote.priority).map_err(|_| DecodeError::Invalid("priority"))?,
-        leader: server(vote.leader_id)?,
-    })
+    Ok(Vote { last: Zxid(vote.last_zxid), leader: server(vote.leader_id)? })
 }
 
 fn frames(wire: Vec<Bytes>) -> Result<Vec<Frame>, DecodeError> {

@@ -140,7 +140,7 @@ fn from_leader() -> impl Strategy<Value = Message> {
 
 fn any_notification() -> impl Strategy<Value = Notification> {
     let role = prop_oneof![Just(Role::Looking), Just(Role::Following), Just(Role::Leading), Just(Role::Observing)];
-    let vote = (zxid(), any::<u8>(), server()).prop_map(|(last, priority, leader)| Vote { last, priority, leader });
+    let vote = (zxid(), server()).prop_map(|(last, leader)| Vote { last, leader });
     let member = (any::<bool>(), vec(any::<u8>(), 0..40)).prop_map(|(votes, address)| Member {
         role: if votes { MemberRole::Participant } else { MemberRole::Observer },
         address: address.into(),

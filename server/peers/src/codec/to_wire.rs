@@ -225,11 +225,7 @@ pub(crate) fn wire_notification(notification: &Notification) -> v1::Notification
     v1::Notification {
         role: role.into(),
         round: *round,
-        vote: vote.map(|vote| v1::Vote {
-            last_zxid: vote.last.0,
-            priority: vote.priority.into(),
-            leader_id: vote.leader.0.into(),
-        }),
+        vote: vote.map(|vote| v1::Vote { last_zxid: vote.last.0, priority: 0, leader_id: vote.leader.0.into() }),
         epoch: epoch.map(|epoch| epoch.0),
         members: bytes.into(),
         is_answer: *is_answer,

@@ -301,7 +301,7 @@ impl World {
         // All forged notifications within 60 ms name the same server.
         let ids = self.ids();
         let leader = ids[(self.now_ms / 60) as usize % ids.len()];
-        let vote = Some(Vote { last: Zxid(1 << 62), priority: 0, leader });
+        let vote = Some(Vote { last: Zxid(1 << 62), leader });
         let role = self.rng.pick(&[Role::Looking, Role::Looking, Role::Following, Role::Leading]);
         Notification { role, vote, ..notification }
     }

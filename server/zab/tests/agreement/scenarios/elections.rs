@@ -40,12 +40,10 @@ fn late_server_joins_in_any_round() {
 }
 
 #[test]
-fn latest_log_leads_and_priority_breaks_ties() {
-    let vote =
-        |last: u32, priority, leader| Vote { last: Zxid::new(Epoch(1), last), priority, leader: ServerId(leader) };
-    assert!(vote(5, 0, 1) > vote(4, 9, 3));
-    assert!(vote(5, 2, 1) > vote(5, 1, 3));
-    assert!(vote(5, 1, 3) > vote(5, 1, 2));
+fn latest_log_leads_and_greatest_id_breaks_ties() {
+    let vote = |last: u32, leader| Vote { last: Zxid::new(Epoch(1), last), leader: ServerId(leader) };
+    assert!(vote(5, 1) > vote(4, 3));
+    assert!(vote(5, 3) > vote(5, 2));
     let mut world = three_servers();
     start_and_settle(&mut world, &[ONE, TWO]);
     propose(&mut world, TWO, 1);
@@ -120,7 +118,7 @@ fn server_2_with_notifications(notifications: &[(ServerId, Notification)]) -> Za
 }
 
 fn vote_for(leader: ServerId) -> Notification {
-    let vote = Vote { last: Zxid::ZERO, priority: 0, leader };
+    let vote = Vote { last: Zxid::ZERO, leader };
     let members = Members::founding([ONE, TWO, THREE]);
     let (role, vote) = (Role::Looking, Some(vote));
     Notification {

@@ -133,7 +133,7 @@ fn restarted_single_server() -> Zab {
 
 fn notification_from(from: ServerId, role: Role, members: &[ServerId], is_blank: bool) -> Input {
     let members = Members::founding(members.iter().copied());
-    let vote = Some(Vote { last: Zxid::new(Epoch(9), 0), priority: 0, leader: from });
+    let vote = Some(Vote { last: Zxid::new(Epoch(9), 0), leader: from });
     let epoch = (role == Role::Leading).then_some(Epoch(9));
     let notification = Notification {
         role,

@@ -96,7 +96,7 @@ fn vote_of_removed_server_does_not_change_election_round() {
     crash(&mut world, &[THREE]);
     world.run(SETTLE_MS);
     assert_eq!(voters(&world, ONE), [ONE, TWO, THREE]);
-    let vote = Some(Vote { last: Zxid(1 << 62), priority: 0, leader: ONE });
+    let vote = Some(Vote { last: Zxid(1 << 62), leader: ONE });
     let (role, round, epoch, members) = (Role::Looking, 1_000, None, world.founding());
     let stale = Notification {
         role,
@@ -293,7 +293,7 @@ fn old_configuration_alone_cannot_finish_discovery() {
     propose(&mut world, leader, 3);
     world.run(500);
     [FOUR, FIVE].into_iter().for_each(|peer| world.step(TWO, Input::LinkUp(peer)));
-    let vote = Some(Vote { last: world.servers[&TWO].disk.last().zxid, priority: 0, leader: TWO });
+    let vote = Some(Vote { last: world.servers[&TWO].disk.last().zxid, leader: TWO });
     for (from, to) in [(ONE, TWO), (FOUR, TWO), (FIVE, TWO), (TWO, ONE), (FOUR, ONE), (FIVE, ONE)] {
         let members = world.founding();
         let (role, round, epoch) = (Role::Looking, 1_000, None);
