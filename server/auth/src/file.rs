@@ -387,7 +387,7 @@ fn check_setting_names(file: &toml::Table) -> Result<(), String> {
 /// Parses the names of scopes. `setting` is for the error.
 pub(super) fn parse_scopes(setting: &str, names: &[String]) -> Result<Scopes, String> {
     let parse = |name: &String| {
-        Scopes::from_name(name).ok_or_else(|| {
+        Scopes::parse(name).ok_or_else(|| {
             let known = Scopes::ALL;
             let advice = match find_nearest(name, known.names()) {
                 None => format!("; the scopes are {}", known.to_string().replace(' ', ", ")),

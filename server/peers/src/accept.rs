@@ -143,7 +143,7 @@ async fn authenticate(shared: &Shared, stream: TcpStream) -> Result<Authenticate
         certificate.verify(from, &addresses).map(|()| from)
     });
     match checked {
-        Ok(from) => Ok(AuthenticatedCall { call, from, features: Features(hello.features), purpose }),
+        Ok(from) => Ok(AuthenticatedCall { call, from, features: Features::from_bits_retain(hello.features), purpose }),
         Err(refusal) => {
             // This server's id is expected in its own calls. From another server, it is a mistake in the settings.
             let is_own = refusal == HelloRefusal::Caller(shared.identity.server.0.into())

@@ -315,7 +315,7 @@ impl Dial<'_> {
         let (call_error, began) = (|source| DialError::Call { address, source }, Instant::now());
         let mut call = Call::dial(io, purpose.kind()).await.map_err(call_error)?;
         let mut out = PiecesMut::default();
-        let hello = v1::Hello { features: shared.features.0, ..hello::hello(shared.identity, to) };
+        let hello = v1::Hello { features: shared.features.bits(), ..hello::hello(shared.identity, to) };
         purpose.put_hello(hello, &mut out);
         call.send(&mut out).map_err(call_error)?;
         let reply = call.next().await.map_err(call_error)?.ok_or(call_error(CallError::Ended))?;

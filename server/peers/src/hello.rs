@@ -87,7 +87,7 @@ pub(super) fn hello(identity: Identity, wanted: ServerId) -> v1::Hello {
         cluster_id: identity.cluster.0,
         server_id: identity.server.0.into(),
         wanted_server_id: wanted.0.into(),
-        features: Features::ALL.0,
+        features: Features::ALL.bits(),
     }
 }
 
@@ -112,7 +112,7 @@ pub(super) fn reply(identity: Identity, session_token: u64, refusal: Option<&Hel
         server_id: identity.server.0.into(),
         session_token,
         refusal: refusal.into(),
-        features: Features::ALL.0,
+        features: Features::ALL.bits(),
         detail,
     }
 }

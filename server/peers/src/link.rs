@@ -94,7 +94,7 @@ pub(super) async fn maintain(shared: &Shared, peer: ServerId, link: &Link) {
                 }
                 // Queued notifications were for the previous connection. The peer may have restarted since.
                 link.outbound.clear();
-                let features = Features(reply.features);
+                let features = Features::from_bits_retain(reply.features);
                 link.features.send_replace(Some(features));
                 shared.sink.push(Input::Announced { peer, features });
                 shared.sink.push(Input::LinkUp(peer));
@@ -157,7 +157,7 @@ fn randomize(backoff: Duration) -> Duration {
 /// Serves an authenticated incoming link until it ends.
 pub(super) async fn accept(shared: &Shared, mut call: Call, from: ServerId) -> Result<(), CallError> {
     let reply =
-        v1::HelloReply { features: shared.features.0, ..hello::reply(shared.identity, hello::NO_SESSION, None) };
+        v1::HelloReply { features: shared.features.bits(), ..hello::reply(shared.identity, hello::NO_SESSION, None) };
     let body = Some(v1::link_response::Body::HelloReply(reply));
     let mut out = PiecesMut::default();
     codec::put(&v1::LinkResponse { body }, &mut out);

@@ -85,7 +85,13 @@ pub(super) async fn dial(shared: &Shared, to: ServerId) {
     match dialed {
         Ok((call, Dialed { reply, .. })) => {
             let (id, token) = (shared.next_connection(), reply.session_token);
-            run(shared, call, PeerSession::new(id, to, Origin::Dialed, token), Features(reply.features)).await;
+            run(
+                shared,
+                call,
+                PeerSession::new(id, to, Origin::Dialed, token),
+                Features::from_bits_retain(reply.features),
+            )
+            .await;
         }
         Err(_) => shared.sink.push(Input::DialFailed { peer: to }),
     }
@@ -101,7 +107,7 @@ pub(super) async fn accept(
     let id = shared.next_connection();
     // The token need not be secret: a call that uses it is authenticated, too.
     let token = id.0;
-    let reply = v1::HelloReply { features: shared.features.0, ..hello::reply(shared.identity, token, None) };
+    let reply = v1::HelloReply { features: shared.features.bits(), ..hello::reply(shared.identity, token, None) };
     let body = Some(v1::session_response::Body::HelloReply(reply));
     let mut out = PiecesMut::default();
     codec::put(&v1::SessionResponse { body }, &mut out);

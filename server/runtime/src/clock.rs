@@ -2,6 +2,8 @@
 
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use jiff::SignedDuration;
+use jiff::civil::DateTime;
 use quorate_types::Now;
 use rustix::time::{ClockId, clock_gettime};
 
@@ -79,12 +81,7 @@ pub(crate) struct Jump {
 
 impl Jump {
     pub(crate) fn log(self) {
-        // httpdate supports dates up to the year 9999.
-        const MS_MAX: i64 = 253_402_300_799_999;
-        let date = |ms: i64| {
-            let since = Duration::from_millis(ms.clamp(0, MS_MAX).unsigned_abs());
-            httpdate::fmt_http_date(UNIX_EPOCH + since)
-        };
+        let date = |ms| utc(ms).strftime("%a, %d %b %Y %T GMT").to_string();
         let (expected, actual) = (date(self.expected_ms), date(self.actual_ms));
         tracing::warn!(
             expected,
@@ -92,6 +89,12 @@ impl Jump {
             "wall clock jumped: check `timedatectl`, because znodes get their times from this clock"
         );
     }
+}
+
+/// Returns the date of a time in milliseconds since 1970, within the years 1970 to 9999.
+pub fn utc(time_ms: i64) -> DateTime {
+    let epoch = DateTime::constant(1970, 1, 1, 0, 0, 0, 0);
+    epoch.saturating_add(SignedDuration::from_millis(time_ms.max(0)))
 }
 
 impl JumpDetector {

@@ -110,7 +110,7 @@ mod tests {
             check_scope(op, &with(scope)).unwrap();
             check_scope(op, &Caller::anonymous()).unwrap();
             check_scope(op, &Caller { scopes: Scopes::NONE, ..Caller::server() }).unwrap();
-            let others = Scopes::WITHOUT_AUTHENTICATION.names().filter_map(Scopes::from_name);
+            let others = Scopes::WITHOUT_AUTHENTICATION.names().filter_map(Scopes::parse);
             let others = others.filter(|other| *other != scope).collect();
             let error = check_scope(op, &with(others)).unwrap_err();
             assert_eq!((error.code(), error.detail().contains(&format!("{scope}"))), (Code::NoAuth, true));

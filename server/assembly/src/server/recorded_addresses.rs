@@ -75,13 +75,13 @@ pub(super) fn follow(data_dir: PathBuf) -> (LastAddresses, LastFeatures, impl Fu
 /// The format is `FEATURES/MEMBER,../FOUNDING`, in decimal. The last part is empty for a history without an id.
 fn format_features(RememberedFeatures { features, members, founding_id }: &RememberedFeatures) -> String {
     let members: Vec<String> = members.iter().map(ServerId::to_string).collect();
-    format!("{}/{}/{}", features.0, members.join(","), founding_id.map(|id| id.0.to_string()).unwrap_or_default())
+    format!("{}/{}/{}", features.bits(), members.join(","), founding_id.map(|id| id.0.to_string()).unwrap_or_default())
 }
 
 fn parse_features(text: &str) -> Option<RememberedFeatures> {
     let [features, members, founding_id] = text.split('/').collect::<Vec<_>>()[..] else { return None };
     Some(RememberedFeatures {
-        features: Features(features.parse().ok()?),
+        features: Features::from_bits_retain(features.parse().ok()?),
         members: members.split(',').filter_map(|id| id.parse().ok().map(ServerId)).collect(),
         founding_id: founding_id.parse().ok().map(FoundingId),
     })

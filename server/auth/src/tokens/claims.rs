@@ -89,7 +89,7 @@ pub(crate) fn is_kept(role: &str, wanted: Option<&[String]>) -> bool {
 pub(crate) fn scopes(claims: &Value, pointer: &str, prefix: &str) -> Result<Scopes, String> {
     let also = claims.get(SCP).filter(|_| pointer == SCOPE_CLAIM);
     let texts = strings(claims, pointer)?.into_iter().chain(strings_in(also));
-    Ok(texts.flat_map(str::split_whitespace).filter_map(|name| Scopes::from_name(name.strip_prefix(prefix)?)).collect())
+    Ok(texts.flat_map(str::split_whitespace).filter_map(|name| Scopes::parse(name.strip_prefix(prefix)?)).collect())
 }
 
 /// Returns the tenants that a token names where `quorate token mint` writes them. To other issuers, the claim may mean

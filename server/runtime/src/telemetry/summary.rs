@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use hdrhistogram::Histogram;
+
 /// Count, sum, minimum and maximum of values.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Summary {
@@ -37,15 +39,21 @@ impl Summary {
     }
 }
 
-/// Each value below this number has a bucket of its own. Above it, this is the number of buckets for each power of two.
-const BUCKETS: u64 = 16;
+/// With this precision, a histogram has 16 buckets for each power of two.
+const SIGNIFICANT_DIGITS: u8 = 1;
 
 /// A summary of values, with approximate percentiles.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Distribution {
     pub summary: Summary,
-    /// Number of values in each bucket, up to the last bucket with a value.
-    counts: Vec<u64>,
+    histogram: Histogram<u64>,
+}
+
+impl Default for Distribution {
+    fn default() -> Distribution {
+        let histogram = Histogram::new(SIGNIFICANT_DIGITS).expect("the precision is valid");
+        Distribution { summary: Summary::default(), histogram }
+    }
 }
 
 impl Distribution {
@@ -72,35 +80,12 @@ impl Distribution {
     /// Returns an approximate percentile; 0 without values. If all values were added one by one, it is at most a
     /// sixteenth too high. `part` is 0.99 for the 99th percentile.
     pub fn percentile(&self, part: f64) -> u64 {
-        let rank = ((self.summary.count as f64 * part).ceil() as u64).max(1);
-        let mut reached = 0;
-        let bucket = self.counts.iter().position(|count| {
-            reached += count;
-            reached >= rank
-        });
-        bucket.map_or(0, |bucket| greatest_in(bucket).clamp(self.summary.min, self.summary.max))
+        self.histogram.value_at_quantile(part).clamp(self.summary.min, self.summary.max)
     }
 
     fn count(&mut self, value: u64, count: u64) {
-        let bucket = bucket_of(value);
-        if self.counts.len() <= bucket {
-            self.counts.resize(bucket + 1, 0);
-        }
-        self.counts[bucket] += count;
+        self.histogram.record_n(value, count).expect("the histogram grows with its values");
     }
-}
-
-fn bucket_of(value: u64) -> usize {
-    let shift = value.max(BUCKETS).ilog2() - BUCKETS.ilog2();
-    (u64::from(shift) * BUCKETS + (value >> shift)) as usize
-}
-
-/// Returns the greatest value in a bucket.
-fn greatest_in(bucket: usize) -> u64 {
-    let bucket = bucket as u64;
-    let shift = (bucket / BUCKETS).saturating_sub(1);
-    let least = (bucket - shift * BUCKETS) << shift;
-    least + ((1 << shift) - 1)
 }
 
 /// Values since the start of the server, or since the last reset.
@@ -156,11 +141,13 @@ mod tests {
     }
 
     #[test]
-    fn buckets_cover_all_values() {
-        for value in (0..5_000).chain([u64::MAX / 2, u64::MAX - 1, u64::MAX]) {
-            let greatest = greatest_in(bucket_of(value));
-            assert!(greatest >= value && greatest - value <= value / BUCKETS, "{value}: {greatest}");
-            assert!(greatest == u64::MAX || bucket_of(greatest + 1) == bucket_of(value) + 1, "{value}");
+    fn percentile_of_any_value_is_at_most_a_sixteenth_too_high() {
+        for value in (0..5_000).chain([u64::MAX / 4]) {
+            let mut values = Distribution::default();
+            values.add(value);
+            values.add(u64::MAX / 2);
+            let found = values.percentile(0.5);
+            assert!(found >= value && found - value <= value / 16, "{value}: {found}");
         }
     }
 
@@ -172,7 +159,7 @@ mod tests {
         assert_eq!(latencies.summary, Summary { count: 1_000, sum: 500_500, min: 1, max: 1_000 });
         for (part, exact) in [(0.0, 1), (0.01, 10), (0.5, 500), (0.95, 950), (0.999, 999), (1.0, 1_000)] {
             let found = latencies.percentile(part);
-            assert!(found >= exact && found <= exact + exact / BUCKETS, "{part}: {found}");
+            assert!(found >= exact && found <= exact + exact / 16, "{part}: {found}");
         }
     }
 

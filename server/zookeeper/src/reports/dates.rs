@@ -1,44 +1,24 @@
 //! Dates in ZooKeeper's formats, in UTC.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use quorate_runtime::clock::utc;
 
 /// Formats a date like `java.util.Date`: `Fri Dec 18 15:12:25 UTC 2026`.
 pub(super) fn java_date(ms: i64) -> String {
-    let Parts { weekday, day, month, year, time } = &Parts::of(ms);
-    format!("{weekday} {month} {day} {time} UTC {year}")
+    utc(ms).strftime("%a %b %d %T UTC %Y").to_string()
 }
 
 /// Formats a build date as in ZooKeeper before 3.5, which some clients still parse: `12/18/2026 15:12 UTC`.
 pub(super) fn build_date(time: SystemTime) -> String {
-    const MONTHS: &str = "JanFebMarAprMayJunJulAugSepOctNovDec";
     let ms = time.duration_since(UNIX_EPOCH).map_or(0, |since| i64::try_from(since.as_millis()).unwrap_or(i64::MAX));
-    let Parts { day, month, year, time, .. } = &Parts::of(ms);
-    let month = MONTHS.find(month).map_or(0, |at| at / 3 + 1);
-    format!("{month:02}/{day}/{year} {} UTC", &time[..5])
-}
-
-struct Parts {
-    weekday: String,
-    day: String,
-    month: String,
-    year: String,
-    time: String,
-}
-
-impl Parts {
-    /// Formats a time in milliseconds since the Unix epoch as an HTTP date (`Fri, 18 Dec 2026 15:12:25 GMT`), and
-    /// splits the date. Times are clamped to the years 1970 to 9999.
-    fn of(ms: i64) -> Parts {
-        const MS_MAX: i64 = 253_402_300_799_999;
-        let since = Duration::from_millis(ms.clamp(0, MS_MAX).unsigned_abs());
-        let text = httpdate::fmt_http_date(UNIX_EPOCH + since);
-        let part = |from: usize, to: usize| text[from..to].to_owned();
-        Parts { weekday: part(0, 3), day: part(5, 7), month: part(8, 11), year: part(12, 16), time: part(17, 25) }
-    }
+    utc(ms).strftime("%m/%d/%Y %R UTC").to_string()
 }
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
 
     #[test]

@@ -73,7 +73,7 @@ fn client_of(world: &mut World, server: ServerId, id: SessionId) -> Option<(Serv
 
 #[test]
 fn each_leader_knows_the_last_client_of_a_session() {
-    let mut world = world_where_two_lacks(Features(0), ONE);
+    let mut world = world_where_two_lacks(Features::NONE, ONE);
     let id = open_session(&mut world, THREE, 1);
     assert_eq!(client_of(&mut world, TWO, id), Some((THREE, "10.0.0.1:1".into())));
     touch(&mut world, TWO, id, 2);

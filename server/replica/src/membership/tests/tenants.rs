@@ -22,7 +22,7 @@ pub(super) fn transfer_leadership(world: &mut World, target: ServerId) {
 /// A world with this leader, in which `TWO` does not support `lacking`.
 pub(super) fn world_where_two_lacks(lacking: Features, leader: ServerId) -> World {
     let mut world = World::new(&[]);
-    world.reduced_features.insert(TWO, Features(Features::ALL.0 & !lacking.0));
+    world.reduced_features.insert(TWO, Features::ALL - lacking);
     for server in [ONE, TWO, THREE, leader] {
         if world.leader() != server {
             transfer_leadership(&mut world, server);

@@ -46,7 +46,7 @@ pub(super) fn read_caller(reader: &mut Reader) -> Result<Caller, DecodeError> {
         match scheme.as_str() {
             TENANT_SCHEME => caller.tenant = Some(tenant_name(&id)?),
             SCOPE_SCHEME => {
-                let scope = Scopes::from_name(&id).ok_or(DecodeError::Invalid("scope of a caller"))?;
+                let scope = Scopes::parse(&id).ok_or(DecodeError::Invalid("scope of a caller"))?;
                 caller.scopes = if scope == Scopes::ZNODE_WRITE { scope } else { caller.scopes.union(scope) };
             }
             _ => caller.identities.push(Identity { scheme, id }),
