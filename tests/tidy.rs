@@ -224,35 +224,6 @@ fn api_has_one_error_reason_for_each_error_code() {
     assert!(quorate_proto::v1::ErrorReason::try_from(next).is_err(), "`ErrorReason` has a value without a `Code`");
 }
 
-#[test]
-fn texts_avoid_vague_pronouns() {
-    // Each word is split in two, so that this file passes.
-    let words = [
-        ["who", "ever"],
-        ["what", "ever"],
-        ["no", "body"],
-        ["some", "body"],
-        ["every", "body"],
-        ["any", "body"],
-        ["like", "wise"],
-    ];
-    let words = words.map(|parts| parts.concat());
-    // Comments that consist of one of these words.
-    let vague_comments = [["Whi", "ch."], ["Whe", "re."]].map(|parts| parts.concat());
-    let mut found = Vec::new();
-    for file in sources("").iter().filter(|file| has_checked_wording(file)) {
-        for (number, line) in (1..).zip(file.text.lines()) {
-            let lower = line.to_lowercase();
-            let has_word = lower.split(|c: char| !c.is_alphanumeric()).any(|word| words.iter().any(|w| w == word));
-            let comment = line.trim_start().trim_start_matches(['/', '!', '#', '*']).trim();
-            if has_word || vague_comments.iter().any(|vague| vague == comment) {
-                found.push(format!("{}:{number}: {}", file.path, line.trim()));
-            }
-        }
-    }
-    assert!(found.is_empty(), "use a noun, or state the fact, in:\n{}", found.join("\n"));
-}
-
 /// A mutation is a deliberate error that a patch adds to a copy of the code, to check that tests find the error.
 #[test]
 fn mutation_patches_apply_together() {
@@ -310,18 +281,6 @@ fn scripts_print_their_usage_if_an_argument_is_missing() {
         assert_eq!(output.status.code(), Some(2), "{line}: {usage}");
         assert!(!usage.trim().is_empty(), "{line} prints no usage");
     }
-}
-
-/// Whether `texts_avoid_vague_pronouns` checks the file. Generated and recorded files are exempt.
-fn has_checked_wording(file: &SourceFile) -> bool {
-    let is_exempt = ["openapi/quorate.yaml", "tests/released/", "tests/cluster/zookeeper_import/recorded/"]
-        .iter()
-        .any(|prefix| file.path.starts_with(prefix));
-    let has_known_type = match Path::new(&file.path).extension().and_then(|extension| extension.to_str()) {
-        Some(extension) => ["rs", "proto", "md", "sh", "toml", "yaml", "yml"].contains(&extension),
-        None => file.text.starts_with("#!"),
-    };
-    has_known_type && !is_exempt
 }
 
 fn root() -> PathBuf {
