@@ -119,8 +119,8 @@
                   <attribute name="file"/>
                   <attribute name="class"/>
                   <sequential>
-                    <copy file="src/main/proto/@{file}" todir="${project.build.directory}/proto/quorate/v1"
-                        overwrite="true" encoding="UTF-8">
+                    <copy file="${project.basedir}/../../proto/quorate/v1/@{file}"
+                        todir="${project.build.directory}/proto/quorate/v1" overwrite="true" encoding="UTF-8">
                       <filterchain>
                         <tokenfilter>
                           <filetokenizer/>
