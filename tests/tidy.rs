@@ -248,7 +248,7 @@ fn mutation_patches_apply_together() {
         patched.extend(mutations);
     }
     let mut listed = BTreeSet::new();
-    for list in ["server/zab/tests/agreement/mutations.rs", "tests/simulation/sim/mutations.rs"] {
+    for list in ["server/crates/quorate-zab/tests/agreement/mutations.rs", "tests/simulation/sim/mutations.rs"] {
         listed.extend(names(r#"\(\s*"([a-z-]+)",\s"#, &fs::read_to_string(root().join(list)).unwrap()));
     }
     let different: Vec<&String> = patched.symmetric_difference(&listed).collect();

@@ -190,7 +190,7 @@ async fn each_operation_checks_the_tenant() {
 
 /// Returns the four-letter words in the source of the server.
 fn words_in_source() -> BTreeSet<String> {
-    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../server/zookeeper/src/four_letter_words.rs");
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../server/crates/quorate-zookeeper/src/four_letter_words.rs");
     let source = fs::read_to_string(file).unwrap();
     let (_, list) = source.split_once("\nconst WORDS: ").unwrap();
     let (list, _) = list.split_once("];\n").unwrap();

@@ -71,7 +71,7 @@ mod tests {
 
     #[test]
     fn names_of_all_libraries_are_parsed() {
-        let file = include_str!("../../../tests/conformance/names.json");
+        let file = include_str!("../../../../tests/conformance/names.json");
         let rows: Vec<&str> = file.lines().filter_map(|line| line.strip_prefix("    [\"")).collect();
         assert!(rows.len() > 10, "{rows:?}");
         for row in rows {

@@ -25,7 +25,7 @@ use super::*;
 use crate::tokens::{claims, crypto};
 
 /// A file with an RSA key, because `ring` cannot generate one.
-const RSA_KEY: &[u8] = include_bytes!("../../net/src/tls/store/samples/x509-v1.pem");
+const RSA_KEY: &[u8] = include_bytes!("../../quorate-net/src/tls/store/samples/x509-v1.pem");
 
 /// A key pair that signs tokens, also invalid ones.
 enum Signer {
