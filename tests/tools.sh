@@ -28,8 +28,8 @@ languages='clients_of_all_languages|::libraries::|::misfortunes::'
 programs='^clients::(vectors|cut_downloads|slow_clients)::(strict_)?'
 # shellcheck disable=SC2034
 declare -A tests_that_need=(
-    [shell]='^(clients|cluster|compat)::'
-    [jq]='^cluster::curl::'
+    [shell]='^(apis|capacity|cli|clients|compat|disks|ensemble|operations|rust_client|security|zookeeper)::'
+    [jq]='^apis::curl::'
     [python-library]="$languages|$programs(python|asyncio)|::tutorial_"
     [typescript-library]="$languages|${programs}typescript"
     [java-library]="$languages|${programs}java"
@@ -39,7 +39,7 @@ declare -A tests_that_need=(
     [zookeeper-clients]='^compat::clients::(c|go|rust)_'
     [kerberos]='^compat::kerberos'
     [proxies]='work_through|::holders::.*prox|rust_proxies|^clients::vectors::'
-    [namespaces]='^compat::kerberos|^cluster::(manual|init::steps)::|::(full_disk|small_volumes|libraries|namespaces)::|_a_pod_|when_the_disk_fills'
+    [namespaces]='^compat::kerberos|^(operations::manual|security::init::steps)::|::(full_disk|small_volumes|libraries|namespaces)::|_a_pod_|when_the_disk_fills'
 )
 tests_that_need[namespaces]+='|::(slow_links|partial_partitions|vanished_hosts)::|trouble::full_disk|_on_hosts_|process_1'
 tests_that_need[namespaces]+='|::(recovery|recoveries|stray_disks)::'
@@ -112,10 +112,10 @@ install_tools() {
     provide go-library go tests/clients/check go --install
     provide generators "go node" clients/generate --install
     provide openapi-generator java install_openapi_generator
-    provide kazoo python tests/compat/kazoo/run python -c "import kazoo"
+    provide kazoo python tests/processes/compat/kazoo/run python -c "import kazoo"
     provide zookeeper java install_zookeeper
-    provide zookeeper-clients "go apt" tests/compat/clients/build "$tmp/clients"
-    provide kerberos "shell kazoo apt" tests/compat/kerberos/build "$tmp/kerberos"
+    provide zookeeper-clients "go apt" tests/processes/compat/clients/build "$tmp/clients"
+    provide kerberos "shell kazoo apt" tests/processes/compat/kerberos/build "$tmp/kerberos"
     provide proxies "python apt" tests/clients/proxy download
     provide chart-tools "python helm" packaging/install-tools helm:kubernetes-helm kustomize shellcheck
     provide prometheus apt install_prometheus
@@ -155,8 +155,8 @@ install_openapi_generator() {
 }
 
 install_zookeeper() {
-    tests/harness/zookeeper/fetch "$tmp/zookeeper"
-    tests/harness/zookeeper/fetch "$tmp/zookeeper-3.5.10" -Dzookeeper.version=3.5.10
+    tests/processes/harness/zookeeper/fetch "$tmp/zookeeper"
+    tests/processes/harness/zookeeper/fetch "$tmp/zookeeper-3.5.10" -Dzookeeper.version=3.5.10
 }
 
 # The package is unpacked, not installed: only its programs are needed, not the service.

@@ -60,7 +60,7 @@ func startServer(t *testing.T, flags ...string) singleServer {
 	return singleServer{server}
 }
 
-// reservePorts returns the first of consecutive ports that no other test gets. As in tests/harness/ports.rs, the UDP
+// reservePorts returns the first of consecutive ports that no other test gets. As in tests/processes/harness/ports.rs, the UDP
 // port of the same number reserves a TCP port.
 func reservePorts(t *testing.T, count int) int {
 	start, free := rand.N(5_000), 0

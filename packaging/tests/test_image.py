@@ -17,7 +17,7 @@ from conftest import PROGRAM, REPOSITORY, build_image
 from containers import Container, Image, run
 
 IMAGE = REPOSITORY / "packaging/image"
-ZOOKEEPER_DATA = REPOSITORY / "tests/cluster/zookeeper_import/recorded/3.9.5/plain/version-2"
+ZOOKEEPER_DATA = REPOSITORY / "tests/processes/zookeeper/zookeeper_import/recorded/3.9.5/plain/version-2"
 
 
 def start_services(image: Image, services: Mapping[str, Any], volumes: Path) -> list[Container]:

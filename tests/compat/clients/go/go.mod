@@ -1,5 +1,0 @@
-module quorate/tests/compat/clients/go
-
-go 1.19
-
-require github.com/go-zookeeper/zk v1.0.4

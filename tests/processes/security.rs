@@ -1,0 +1,7 @@
+//! TLS, tokens and tenants, and the commands that set them up.
+
+pub(crate) mod auth_files;
+mod certificates;
+mod init;
+mod tls;
+pub(crate) mod tokens;

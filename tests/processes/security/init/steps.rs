@@ -1,0 +1,176 @@
+//! The steps that `quorate init` prints, and those of the manual, typed as they stand: on several hosts, with the paths
+//! and the user of the Debian package.
+
+use quorate_tests::harness::{Server, enter_own_network};
+use regex::Regex;
+use tempfile::TempDir;
+
+use super::terminal::{Terminal, commands_in};
+
+const FOUNDERS: [&str; 3] = ["a.example", "b.example", "c.example"];
+
+const MINT: &str = "quorate token mint --key quorate-ensemble/operator/local.key";
+const BECOME_OPERATOR: &str = ". quorate-ensemble/operator/settings.sh";
+
+/// The operator's machine, in an empty directory, and hosts on which nothing runs yet.
+struct Site {
+    terminal: Terminal,
+    _dir: TempDir,
+}
+
+impl Site {
+    fn new() -> Site {
+        let dir = tempfile::tempdir().unwrap();
+        let mut terminal = Terminal::open("bash", dir.path());
+        terminal.run(include_str!("hosts.sh"));
+        terminal.run("create_hosts");
+        Site { terminal, _dir: dir }
+    }
+
+    fn run_on(&mut self, hosts: &[&str], command: &str) {
+        for host in hosts {
+            self.terminal.run(&format!("on {host} '{command}'"));
+        }
+    }
+
+    fn wait_until_ready(&mut self, hosts: &[&str]) {
+        for host in hosts {
+            self.terminal
+                .wait_for(&format!("curl -sf http://{host}:7183/readyz || ! tail .machines/*/var/log/journal"));
+        }
+    }
+
+    /// Runs a command of `quorate init` for these hosts, and then the steps that it prints. Returns the number of
+    /// commands besides those that copy files and start servers.
+    fn follow(&mut self, init: &str, hosts: &[&str]) -> usize {
+        let instructions = self.terminal.run(init);
+        assert_eq!(Server::find_secret(&instructions), None);
+        let mut count = 1;
+        for (text, command) in commands_in(&instructions) {
+            if text.contains("On each host") || text.contains("On the host") {
+                self.run_on(hosts, &command);
+                continue;
+            }
+            if text.contains("When all servers run") || text.contains("is up to date") {
+                self.wait_until_ready(hosts);
+            }
+            let printed = self.terminal.run(&command);
+            assert!(!printed.contains("warning") && !printed.contains("quorate:"), "{command}: {printed}");
+            count += usize::from(!command.starts_with("scp "));
+        }
+        count
+    }
+
+    /// Runs the commands in a part of the manual. Those with `sudo` are for each host.
+    fn follow_page(&mut self, page: &str) {
+        let command = Regex::new(r"(?m)^\$ ((?:.*\\\n)*.*)").unwrap();
+        for found in command.captures_iter(page) {
+            match &found[1] {
+                command if command.starts_with("sudo ") => self.run_on(&FOUNDERS, command),
+                command if command.ends_with("/readyz") => self.wait_until_ready(&FOUNDERS),
+                command => drop(self.terminal.run(command)),
+            }
+        }
+    }
+
+    /// Returns the serial number of the certificate that a host presents, after a strict verification.
+    fn serial_at(&mut self, host: &str) -> String {
+        self.terminal.run(&serial_command(host))
+    }
+
+    fn voters(&mut self) -> usize {
+        self.terminal.run(BECOME_OPERATOR);
+        self.terminal.run("quorate members --output json").matches(r#""membership":"participant""#).count()
+    }
+}
+
+fn serial_command(host: &str) -> String {
+    let checks = format!("-CAfile \"$QUORATE_CA\" -x509_strict -verify_return_error -verify_hostname {host}");
+    format!("openssl s_client -connect {host}:7180 {checks} 2> /dev/null | openssl x509 -noout -serial")
+}
+
+fn section<'a>(page: &'a str, heading: &str) -> &'a str {
+    page.split("\n## ").find(|section| section.starts_with(heading)).unwrap()
+}
+
+#[test]
+fn printed_steps_found_an_ensemble_add_a_host_and_renew_the_certificates() {
+    let Some(()) = enter_own_network(vec![()], 1) else { return };
+    let mut site = Site::new();
+    let count = site.follow("quorate init a.example b.example c.example", &FOUNDERS);
+    assert!(count <= 6, "{count} commands");
+    assert_eq!(site.terminal.run("quorate get /color"), "blue");
+    assert!(site.terminal.run("quorate whoami").contains("tenant: shop"));
+    site.run_on(&FOUNDERS, r#"[ -z "$(ls)" ] && [ "$(stat -c %a /etc/quorate/server.key)" = 640 ]"#);
+    assert_eq!(site.voters(), 3);
+
+    site.follow("quorate init --add d.example", &["d.example"]);
+    assert_eq!(site.voters(), 4);
+
+    let hosts = [&FOUNDERS[..], &["d.example"]].concat();
+    let old: Vec<String> = hosts.iter().map(|host| site.serial_at(host)).collect();
+    site.follow("quorate init --renew", &hosts);
+    for (host, old) in hosts.iter().zip(old) {
+        let new = format!("$(openssl x509 -noout -serial -in quorate-ensemble/hosts/{host}/server.pem)");
+        site.terminal.wait_for(&format!(r#"[ "$({})" = "{new}" ]"#, serial_command(host)));
+        assert_ne!(site.serial_at(host), old);
+    }
+    site.terminal.run("quorate --server https://d.example:7181 put /renewed yes");
+    assert!(site.terminal.run("quorate status --output json").contains(r#""problems":[]"#));
+}
+
+#[test]
+fn manual_leads_to_an_ensemble_that_keeps_callers_in_their_places() {
+    let Some(()) = enter_own_network(vec![()], 1) else { return };
+    let mut site = Site::new();
+    let (page, _) = include_str!("../../../../docs/operating/production.md").split_once("## Alerts").unwrap();
+    site.follow_page(page);
+
+    // A member of a tenant reaches nothing else, and neither does the operator's usual token reach the tenant.
+    let terminal = &mut site.terminal;
+    terminal.run("quorate tenant create bank && quorate put /outside secret");
+    terminal.run_failing("quorate get /tenants/shop/color", 5, "");
+    terminal.run_failing("quorate --tenant shop get /color", 5, "");
+    let billing = "quorate --token-file billing.token";
+    assert_eq!(terminal.run(&format!("{billing} ls -R /")), "/\n/color");
+    terminal.run_failing(&format!("{billing} get /outside"), 3, "no such znode");
+    terminal.run_failing(&format!("{billing} get /../../outside"), 2, "");
+    for refused in ["--tenant bank ls /", "backup stolen.snapshot", "tenant create mine", "members", "ls /zookeeper"] {
+        terminal.run_failing(&format!("{billing} {refused}"), 5, "");
+    }
+    terminal.run(&format!("{MINT} --subject stray > stray.token && {MINT} --subject job --scope cluster:backup > job"));
+    terminal.run_failing("quorate --token-file stray.token get /outside", 5, "tenant");
+    terminal.run("quorate --token-file job backup second.snapshot");
+    terminal.run_failing("quorate --token-file job get /outside", 5, "znode:read");
+
+    site.follow_page(section(include_str!("../../../../docs/operating/init.md"), "Be the operator"));
+    assert_eq!(site.terminal.run("quorate --tenant shop get /color"), "blue");
+
+    // A renewal after the replacement of the CA fits the keys that the hosts have got.
+    site.terminal.run("cp -a quorate-ensemble first");
+    site.follow_page(section(include_str!("../../../../docs/operating/init.md"), "Replace the CA"));
+    site.terminal.run("quorate init --renew && cd quorate-ensemble/hosts/a.example");
+    site.terminal.run("openssl verify -x509_strict -CAfile ca.pem server.pem");
+    site.terminal.run("! cmp server.key ../../../first/hosts/a.example/server.key");
+    site.terminal
+        .run(r#"[ "$(openssl x509 -pubkey -noout -in server.pem)" = "$(openssl pkey -pubout -in server.key)" ]"#);
+    site.terminal.run("cd ../../.. && rm -r quorate-ensemble && mv first quorate-ensemble");
+
+    // With the page's ACLs, a service outside of tenants can neither lock the operator out, nor limit others.
+    site.terminal.run(BECOME_OPERATOR);
+    site.follow_page(section(include_str!("../../../../docs/operating/security.md"), "Callers outside of tenants"));
+    site.run_on(&FOUNDERS, r#"sed -i "s/tenant_required = true/tenant_required = false/" /etc/quorate/auth.toml"#);
+    let terminal = &mut site.terminal;
+    let stray = "quorate --token-file stray.token";
+    for host in FOUNDERS {
+        terminal.wait_for(&format!("{stray} --server https://{host}:7181 get /outside"));
+    }
+    terminal.run("quorate protect /private && quorate put /private/greeting hello");
+    let limits = |path| format!("create -p /zookeeper/quota/{path}/zookeeper_limits countHardLimit=1");
+    let takeovers = ["protect /", "setAcl / auth::cdrwa", "setAcl /zookeeper/quota auth::cdrwa"].map(str::to_owned);
+    let others = ["setquota -N 1 /outside", "get /private/greeting"].map(str::to_owned);
+    for refused in [&takeovers[..], &others, &["future", "private", "tenants"].map(limits)].concat() {
+        terminal.run_failing(&format!("{stray} {refused}"), 5, "");
+    }
+    terminal.run(&format!("{stray} protect /stray && quorate setquota -N 100 /stray"));
+}
