@@ -20,6 +20,7 @@ declare -A remedies=(
     [go]="install Go 1.21 or newer from https://go.dev/dl"
     [namespaces]="sudo apt-get install iproute2, and allow user namespaces or run the tests as root"
     [helm]="install micromamba, or helm, kustomize and shellcheck"
+    [rustup]="install rustup from https://rustup.rs"
     [containers]="install micromamba, and run the tests as root on a machine that can run containers"
 )
 
@@ -39,8 +40,9 @@ declare -A tests_that_need=(
     [zookeeper-clients]='^compat::clients::(c|go|rust)_'
     [kerberos]='^compat::kerberos'
     [proxies]='work_through|::holders::.*prox|rust_proxies|^clients::vectors::'
-    [namespaces]='^compat::kerberos|^(operations::manual|security::init::steps)::|::(full_disk|small_volumes|libraries|namespaces)::|_a_pod_|when_the_disk_fills'
+    [namespaces]='^compat::kerberos|^(operations::manual|security::init::steps)::|_a_pod_|when_the_disk_fills'
 )
+tests_that_need[namespaces]+='|::(full_disk|small_volumes|libraries|namespaces)::'
 tests_that_need[namespaces]+='|::(slow_links|partial_partitions|vanished_hosts)::|trouble::full_disk|_on_hosts_|process_1'
 tests_that_need[namespaces]+='|::(recovery|recoveries|stray_disks)::'
 
@@ -48,6 +50,7 @@ probe() {
     case "$1" in
         shell) type curl openssl prlimit script ;;
         jq) type jq ;;
+        rustup) type rustup ;;
         fuzzer) type c++ xxd ;;
         python) python3 -c 'import ensurepip, sysconfig; open(sysconfig.get_path("include") + "/Python.h")' ;;
         java) type javac mvn ;;
