@@ -60,8 +60,8 @@ func startServer(t *testing.T, flags ...string) singleServer {
 	return singleServer{server}
 }
 
-// reservePorts returns the first of consecutive ports that no other test gets. As in tests/processes/harness/ports.rs, the UDP
-// port of the same number reserves a TCP port.
+// reservePorts returns the first of consecutive ports that no other test gets. As in
+// tests/processes/harness/ports.rs, the UDP port of the same number reserves a TCP port.
 func reservePorts(t *testing.T, count int) int {
 	start, free := rand.N(5_000), 0
 	for i := range 5_000 {

@@ -220,7 +220,8 @@ fn check_servers(options: &Options, client: &quorate_cli::Global) -> Result<(), 
     Err(ConfigError::Invalid { setting: "server", value: exposed.join(","), reason: reason.to_owned() })
 }
 
-/// Returns the settings of the client for the servers. It does not fail fast, because servers may be unreachable for a short time.
+/// Returns the settings of the client for the servers. It does not fail fast, because servers may be unreachable for a
+/// short time.
 fn servers_client(options: &Options, client: &quorate_cli::Global) -> Builder {
     // The builder leaves out the operator's own token, which must not give its rights to the gateway's clients.
     let builder = client.builder();

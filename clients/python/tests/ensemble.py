@@ -13,7 +13,10 @@ import server_log
 
 
 def reserve_ports(count):
-    """Returns the first of consecutive ports, and the UDP sockets that reserve them, as in `tests/processes/harness/ports.rs`."""
+    """Returns the first of consecutive ports, and the UDP sockets that reserve them.
+
+    `tests/processes/harness/ports.rs` does the same.
+    """
     for first in random.choices(range(20_000, 25_000 - count), k=1000):
         with suppress(OSError), ExitStack() as reservations:
             for port in range(first, first + count):

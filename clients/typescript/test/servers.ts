@@ -76,7 +76,10 @@ export async function forward(context: TestContext, address: string | undefined,
   };
 }
 
-/** Returns the first of `count` ports that no other test gets while this process runs. See tests/processes/harness/ports.rs. */
+/**
+ * Returns the first of `count` ports that no other test gets while this process runs. See
+ * tests/processes/harness/ports.rs.
+ */
 async function freePorts(count: number): Promise<number> {
   const first = randomInt(20_000, 25_000 - count);
   const reservations = Array.from({ length: count }, () => createSocket("udp4").unref());

@@ -91,7 +91,10 @@ export function directory(t) {
   return path;
 }
 
-/** Returns the first of `count` ports that no other test gets while this process runs. See tests/processes/harness/ports.rs. */
+/**
+ * Returns the first of `count` ports that no other test gets while this process runs. See
+ * tests/processes/harness/ports.rs.
+ */
 async function freePorts(count) {
   const first = randomInt(20_000, 25_000 - count);
   const reservations = Array.from({ length: count }, () => createSocket("udp4").unref());

@@ -19,8 +19,8 @@ bitflags::bitflags! {
         /// A learner listens at a new address when the leader asks, before a configuration contains that address.
         const ADDRESS_CHECKS = 1 << 2;
 
-        /// In the data of `/zookeeper/config`, `version=` is the mzxid of this znode, and the server that is `server.0` in
-        /// `zoo.cfg` is also `server.0`, although its id in Quorate is 254.
+        /// In the data of `/zookeeper/config`, `version=` is the mzxid of this znode, and the server that is
+        /// `server.0` in `zoo.cfg` is also `server.0`, although its id in Quorate is 254.
         const CONFIG_VERSIONS = 1 << 3;
 
         /// The replicated state contains a [`crate::Timeline`].
@@ -47,7 +47,8 @@ bitflags::bitflags! {
         /// A learner accepts the notice that sessions which it has reported are expiring.
         const EXPIRY_NOTICES = 1 << 11;
 
-        /// A learner that is handed the leadership during discovery sends its log to the former leader, and hands it back.
+        /// A learner that is handed the leadership during discovery sends its log to the former leader, and hands it
+        /// back.
         const LOG_LOANS = 1 << 12;
 
         /// A leader knows the ACL entries of [`crate::SubtreeEntry`], and a learner tells it which creates have no ACL.
@@ -65,8 +66,8 @@ bitflags::bitflags! {
         /// A leader extends a session when a client claims it, so a learner need not vouch for that client.
         const EXTENDING_CLAIMS = 1 << 17;
 
-        /// A leader answers a write without a txn before it reports the commit of any write that it has decided later. The
-        /// barrier is the last txn before the write, or zero if the answer does not depend on znodes.
+        /// A leader answers a write without a txn before it reports the commit of any write that it has decided later.
+        /// The barrier is the last txn before the write, or zero if the answer does not depend on znodes.
         const ORDERED_ANSWERS = 1 << 18;
 
         /// A server sends filler on request, and a leader accepts the report that other links are faster than its own.
