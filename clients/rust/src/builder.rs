@@ -22,7 +22,7 @@ use crate::dispatch::Dispatch;
 use crate::watch::StartRules;
 use crate::{Client, Tls};
 
-/// Transport of a client's calls.
+/// How a client's calls travel to a server.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Access {
     /// Bidirectional gRPC streams with many operations in a message: one for reads, one for writes, and one for reads
@@ -191,7 +191,7 @@ impl Builder {
         self
     }
 
-    /// Transport of calls. Default: [`Access::Channel`].
+    /// How calls travel to a server. Default: [`Access::Channel`].
     #[must_use]
     pub fn access(mut self, access: Access) -> Builder {
         self.access = access;

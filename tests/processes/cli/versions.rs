@@ -12,7 +12,7 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// Files that name the version, and the text before it.
 const PLACES: &[(&str, &str)] = &[
-    ("Cargo.toml", r#"quorate-\w+ = \{ path = .*, version = ""#),
+    ("Cargo.toml", r#"quorate-\w+ = \{ path = .*, version = "=?"#),
     ("clients/java/README.md", r"quorate-client</artifactId>\s*<version>"),
     ("clients/java/pom.xml", r"quorate-client</artifactId>\s*<version>"),
     ("clients/python/src/quorate_client/version.py", r#"VERSION = ""#),

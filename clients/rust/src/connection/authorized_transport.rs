@@ -4,9 +4,10 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, TryFutureExt as _, stream};
 use quorate_proto::rpc::transport::{Call, Requests, Transport};
-use quorate_proto::rpc::{Request, RequestMessage};
+use quorate_proto::rpc::{Request, RequestMessage, framing};
 use tonic::Status;
 use tonic::codegen::http::header::AUTHORIZATION;
 use tonic::codegen::http::{HeaderMap, HeaderValue};
@@ -106,5 +107,9 @@ struct RequestStream<S>(S);
 impl<S: Stream<Item: RequestMessage> + Send + Unpin> Requests for RequestStream<S> {
     fn poll_request(&mut self, context: &mut Context<'_>) -> Poll<Option<Request>> {
         self.0.poll_next_unpin(context).map(|request| request.map(RequestMessage::into_variant))
+    }
+
+    fn poll_encoded(&mut self, context: &mut Context<'_>) -> Poll<Option<Bytes>> {
+        self.0.poll_next_unpin(context).map(|request| request.as_ref().map(framing::encode))
     }
 }

@@ -17,7 +17,7 @@ use quorate_proto::rpc::framing::{Ending, Messages};
 use quorate_proto::rpc::transport::{Call, HealthCheck, Outcome, Responses, Transport};
 use quorate_proto::rpc::{Method, Response, SessionMethod};
 use tonic::body::Body;
-use tonic::codegen::http::{self, HeaderValue, Version, header};
+use tonic::codegen::http::{self, HeaderMap, HeaderValue, Version, header};
 use tonic::transport::Channel;
 use tonic::{Code, Status};
 use tower::ServiceExt as _;
@@ -39,23 +39,26 @@ pub(super) struct NetworkTransport {
 
 impl NetworkTransport {
     fn http_request(&self, call: Call) -> http::Request<Body> {
-        let Call { method, mut metadata, timeout, mut requests } = call;
-        metadata.insert(header::TE, HeaderValue::from_static("trailers"));
-        metadata.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
+        let Call { method, metadata, timeout, mut requests } = call;
+        // gRPC wants the headers that define a call before its metadata.
+        let mut headers = HeaderMap::new();
+        headers.insert(header::TE, HeaderValue::from_static("trailers"));
         if let Some(text) = timeout.and_then(timeout_text) {
-            metadata.insert("grpc-timeout", text);
+            headers.insert("grpc-timeout", text);
         }
+        headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
         if self.intake.is_some() {
             // So a server that evicts one client of the gateway does not close the connection of all.
-            metadata.insert("quorate-relayed", HeaderValue::from_static("1"));
+            headers.insert("quorate-relayed", HeaderValue::from_static("1"));
         }
+        headers.extend(metadata);
         let messages = stream::poll_fn(move |context| requests.poll_encoded(context));
         let frames = messages.map(|message| Ok::<_, Infallible>(Frame::data(message)));
         let mut request = http::Request::new(Body::new(StreamBody::new(frames)));
         *request.method_mut() = http::Method::POST;
         *request.uri_mut() = http::Uri::from_static(method.path());
         *request.version_mut() = Version::HTTP_2;
-        *request.headers_mut() = metadata;
+        *request.headers_mut() = headers;
         request
     }
 }

@@ -69,8 +69,8 @@ fn call_method(
     let (parts, body) = request.into_parts();
     let mut link = NetworkLink::new(Arc::clone(&router.network));
     if parts.headers.contains_key(&RELAYED) {
-        stream_task::relay(&router.connection);
-        link.reads_ahead = is_download(method);
+        let is_relayed = stream_task::relay(&router.connection);
+        link.reads_ahead = is_relayed && is_download(method);
     }
     router.start(method, parts.headers, timeout, Inbound::Network(link, body)).map(response_body::into_http)
 }

@@ -89,11 +89,10 @@ impl Closer {
     }
 }
 
-/// Notes that a gateway relays the present call, which has just begun.
-pub(super) fn relay(connection: &Connection) {
+/// Notes that a gateway relays the present call, which has just begun. Returns false for HTTP/1, which has no streams.
+pub(super) fn relay(connection: &Connection) -> bool {
     let relayed = Closer { is_relayed: true, ..Closer::new(connection) };
-    // HTTP/1 has no streams.
-    let _ = CLOSER.try_with(|closer| closer.replace(Some(relayed)));
+    CLOSER.try_with(|closer| closer.replace(Some(relayed))).is_ok()
 }
 
 /// Returns the part of `connection` that the present call has to itself: its stream, or all of it with HTTP/1.

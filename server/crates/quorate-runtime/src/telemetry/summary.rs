@@ -1,4 +1,5 @@
-//! `Summaries`: minima, maxima and percentiles for ZooKeeper's monitoring commands. Histograms do not have them.
+//! `Summaries`: minima, maxima and percentiles for ZooKeeper's monitoring commands. Prometheus's histograms do not
+//! have them.
 
 use std::time::Duration;
 
