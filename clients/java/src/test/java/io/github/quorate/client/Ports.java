@@ -9,7 +9,10 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.ThreadLocalRandom;
 
-/** Ports that no other test gets while this JVM runs, as in {@code tests/processes/harness/ports.rs}. */
+/**
+ * Ports that no other test gets while this JVM runs, as in {@code
+ * tests/processes/harness/ports.rs}.
+ */
 public final class Ports {
   /** The UDP port of the same number reserves a TCP port. */
   private static final List<DatagramSocket> RESERVATIONS = new ArrayList<>();
