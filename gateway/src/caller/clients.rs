@@ -166,7 +166,7 @@ mod tests {
     async fn clients_above_the_limit_have_no_channels_and_are_not_kept() {
         let clients = CallerClients::new(Client::builder().build());
         let is_unary =
-            |number: usize| format!("{:?}", clients.get(token(&number.to_string()), None)).contains("transport: Unary");
+            |number: usize| format!("{:?}", clients.get(token(&number.to_string()), None)).contains("dispatch: Unary");
         assert!(!(0..CLIENTS_MAX).any(is_unary) && is_unary(CLIENTS_MAX));
         let kept = kept_keys(&clients);
         assert_eq!((kept.len(), kept.contains(&CLIENTS_MAX.to_string())), (CLIENTS_MAX, false));
