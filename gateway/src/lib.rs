@@ -70,7 +70,8 @@ pub fn router_for_each_thread(
     config: Config,
     for_operators: impl FnOnce(Router) -> Router,
 ) -> impl Fn() -> Router + Send + Sync {
-    let (routes, gateway) = (Router::from(api_without_metrics()), Arc::new(Gateway::new(servers, config)));
+    let routes = Router::from(api_without_metrics());
+    let gateway = Arc::new(Gateway::new(servers, config));
     let others = for_operators(Router::from(metrics_route()).with_state(Arc::clone(&gateway)));
     move || assemble(routes.clone(), Arc::new(gateway.for_another_thread()), others.clone())
 }

@@ -354,9 +354,9 @@ async fn keep_alive(
                 }
                 Ok(_) => {}
                 Err(error) => {
-                    SessionState::from_error(error.reason())
-                        .into_iter()
-                        .for_each(|state| session_channel.on_state(state));
+                    if let Some(state) = SessionState::from_error(error.reason()) {
+                        session_channel.on_state(state);
+                    }
                     failures += 1;
                     let is_urgent = error.is_retryable() || clock::now() < *alive_until.borrow();
                     let wait = if is_urgent {

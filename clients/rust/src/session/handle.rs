@@ -25,7 +25,8 @@ pub(crate) struct SessionHandle {
 impl SessionHandle {
     /// `session_channel` is that of the client.
     pub(crate) fn new(client: Client, session_channel: &SessionChannel) -> SessionHandle {
-        let (state, alive_until) = (session_channel.state.clone(), session_channel.alive_until.clone());
+        let state = session_channel.state.clone();
+        let alive_until = session_channel.alive_until.clone();
         SessionHandle {
             client,
             session_id: session_channel.credential.session_id,

@@ -151,7 +151,8 @@ impl<'a> IncomingCall<'a> {
 
     /// Handles a stream of requests with a stream of responses.
     pub(super) fn exchange<H: StreamHandler>(self, order: Order, new_handler: impl FnOnce(Call) -> H) -> Answer {
-        let (router, credentials) = (self.router, self.stream_credentials(H::ENDS_WITH_TOKEN));
+        let router = self.router;
+        let credentials = self.stream_credentials(H::ENDS_WITH_TOKEN);
         // Requests above the rates of a tenant are refused or delayed. The operations that a gateway passes on do not
         // depend on each other, so they are refused one by one. Other operations are delayed, because later ones may
         // depend on them. Watches are delayed, too: after a refusal, the client would only repeat them at another

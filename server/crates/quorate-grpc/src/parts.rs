@@ -115,7 +115,8 @@ mod tests {
     /// The message has each of the values `count` times.
     fn check(message: impl ResponseMessage, values: &[Option<Bytes>], count: usize) {
         let mut message = message.into_variant();
-        let (expected, announced) = (message.encode(), shared_bytes(&mut message));
+        let expected = message.encode();
+        let announced = shared_bytes(&mut message);
         let parts = Vec::from(encode(message));
         assert!(parts.concat() == expected && !parts.iter().any(Bytes::is_empty));
         let large = || values.iter().flatten().filter(|value| is_shared(value));

@@ -250,7 +250,8 @@ async fn access_changes_in_a_large_subtree_while_it_grows() {
 
 /// The two shells that have `setAcl -R`, each with its exit code for a denial.
 fn shells(server: &Server) -> [(String, i32); 2] {
-    let (program, script) = (server_binary().display(), concat!(env!("CARGO_MANIFEST_DIR"), "/../../bin/zkCli.sh"));
+    let program = server_binary().display();
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../bin/zkCli.sh");
     let zookeepers = format!("QUORATE_BIN='{program}' '{script}' -server {}", server.address("zookeeper"));
     [("quorate".to_owned(), 5), (zookeepers, 1)]
 }

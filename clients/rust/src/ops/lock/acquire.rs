@@ -127,13 +127,15 @@ impl AcquireLock {
         let session = SessionHandle::new(self.client.clone(), &session_channel);
         self.message.own_keep_alives = true;
         let is_managed = self.options.request_id.is_none() && !self.message.keep_place;
-        let Some(ids) = session_channel.ids.as_ref().filter(|_| is_managed) else {
-            return session.while_alive(self.call(started, self.wait)).await;
+        let ids = match &session_channel.ids {
+            Some(ids) if is_managed => ids,
+            _ => return session.while_alive(self.call(started, self.wait)).await,
         };
         let mut restarts = 0..RESTARTS_MAX;
         loop {
             let (unfinished, id) = RequestIdGuard::begin_in_session(ids);
-            let (path, credential) = (self.message.path.clone(), session_channel.credential.clone());
+            let path = self.message.path.clone();
+            let credential = session_channel.credential.clone();
             let hold = Some(Hold { path, session: credential, sequence: id.sequence, owns_session: false });
             let mut place = Place { session: session.clone(), hold, has_joined: true, runtime: Handle::current() };
             self.options.request_id = Some(id);

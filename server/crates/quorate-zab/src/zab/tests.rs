@@ -160,7 +160,8 @@ fn server_closes_connections_when_learner_knows_newer_configuration() {
     }
     // With the vote of server 2, this server tries to lead the two learners.
     zab.step(0, Input::LinkUp(ServerId(2)), &mut out);
-    let (role, vote) = (Role::Looking, Some(Vote { last: Zxid::ZERO, leader: ME }));
+    let role = Role::Looking;
+    let vote = Some(Vote { last: Zxid::ZERO, leader: ME });
     let notification = Notification {
         role,
         round: 1,
