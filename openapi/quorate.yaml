@@ -6,7 +6,7 @@ info:
 
     **Paths of znodes** are part of the URL, `/v1/znodes/app/config`, with raw or percent-encoded slashes. OpenAPI has no path parameter with slashes, so tools that follow this document encode them. The root is `/v1/znodes/`. Paths with an empty segment, `.`, `..`, a control character or invalid UTF-8 are rejected.
 
-    **Media types**: each body has one type in `content`, for generated clients. Only the operations whose ids end with `Negotiated` need it in `Content-Type` and `Accept`; their counterparts below `/v1/json/` do not. The other types, such as raw data and event streams, are in `x-other-content`.
+    **Media types**: on `/v1/znodes/` and `/v1/watch`, the headers `Content-Type` and `Accept` choose between JSON and another format, such as raw data or an event stream. The ids of these operations end with `Negotiated`. If you generate a client, use the same routes below `/v1/json/` instead, which always speak JSON. Generators can handle only one media type for each body, so this document lists that one under `content`, and all others under `x-other-content`.
 
     **64-bit ids** (zxids, sessions) are strings `0x..`. Times are in the format of RFC 3339, and also in milliseconds.
 

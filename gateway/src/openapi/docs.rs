@@ -21,10 +21,15 @@ pub(crate) const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; 
 /// Renders `document` as a page.
 pub(crate) fn render_page(document: &Value) -> String {
     let mut page = Page { document, html: String::new() };
-    page.write_head();
+    // The routes come first, because a reader looks for them. The rest of the description follows them.
+    let description = text(&document["info"]["description"]);
+    let (introduction, conventions) = description.split_once("\n\n").unwrap_or((description, ""));
+    page.write_head(introduction);
     for tag in document["tags"].as_array().into_iter().flatten() {
         page.write_tag(tag);
     }
+    page.write_line("<h2 id=\"conventions\">Conventions</h2>");
+    page.write_prose(conventions);
     page.write_line("<h2>Schemas</h2>");
     for (name, schema) in fields(&document["components"]["schemas"]) {
         page.write_schema(name, schema);
@@ -48,15 +53,17 @@ impl Page<'_> {
         self.html.write_fmt(arguments).expect("writing to a string succeeds");
     }
 
-    fn write_head(&mut self) {
+    fn write_head(&mut self, introduction: &str) {
         let info = &self.document["info"];
         self.write_line("<!doctype html><html lang=en><meta charset=utf-8>");
         self.write_line("<meta name=viewport content=\"width=device-width\">");
         self.write(format_args!("<title>{0}</title><style>{STYLE}</style><h1>{0} ", Escaped(text(&info["title"]))));
         self.write(format_args!("<small>{}</small></h1>\n", Escaped(text(&info["version"]))));
-        self.write_prose(text(&info["description"]));
+        self.write_prose(introduction);
+        self.write_line("<p>Open a route to see its parameters and responses.");
+        self.write_line("The <a href=\"#conventions\">conventions</a> below the routes apply to all of them.");
         // Relative, because a proxy may serve the gateway below another path.
-        self.write_line("<p>For programs: <a href=\"openapi.json\">/openapi.json</a></p>");
+        self.write_line("For programs, the same is in <a href=\"openapi.json\">/openapi.json</a>.</p>");
     }
 
     /// Writes the section of a tag, with the operations whose first tag it is.
@@ -270,6 +277,12 @@ mod tests {
         for target in page.split("href=\"#").skip(1).filter_map(|rest| rest.split('"').next()) {
             assert!(page.contains(&format!(" id=\"{target}\"")), "{target} leads nowhere");
         }
+    }
+
+    #[test]
+    fn routes_come_before_the_conventions() {
+        let page = render_page(&serde_json::from_slice(&openapi::json()).unwrap());
+        assert!(page.find("<code>/v1/znodes/{path}</code>").unwrap() < page.find("Paths of znodes").unwrap());
     }
 
     #[test]
