@@ -98,14 +98,14 @@ pub struct Config {
     pub grpc_port: Option<u16>,
     /// Spawns the task of a connection.
     pub placement: Placement,
-    /// Spawns the task of an HTTP/2 stream. A program that has other work on the same thread can limit the time of these
-    /// tasks. Default: `tokio::spawn`.
+    /// Spawns the task of an HTTP/2 stream. A program that has other work on the same thread can limit the time of
+    /// these tasks. Default: `tokio::spawn`.
     pub spawn: fn(BoxFuture<'static, ()>),
     /// The gateway's metrics.
     pub metrics: Metrics,
     /// Source of `/metrics`; it should include `metrics`. Default: only `metrics`.
     pub exposition: Option<Exposition>,
-    /// Stops the gateway when it is cancelled: event streams end after a whole event, and [`crate::serve`] accepts no
+    /// Stops the gateway when it is cancelled: event streams end after a whole event, and [`crate::serve()`] accepts no
     /// more connections.
     pub shutdown: CancellationToken,
 }

@@ -15,7 +15,7 @@ use http::request::Parts;
 use prometheus_client::registry::Registry;
 use quorate_client::{Builder, Client};
 use quorate_net::connections::connection::Connection;
-use quorate_net::memory::{Charge, PROCESS, Use};
+use quorate_net::memory::{Category, Charge, PROCESS};
 use quorate_net::subscribers::Subscriber;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -26,12 +26,12 @@ use crate::caller::permits::{CallerPermit, CallerPermits};
 use crate::caller::tenant::CallerTenant;
 use crate::config::Config;
 use crate::header::{self, write_decimal};
-use crate::intake::Intake;
 use crate::metrics::exposition::Exposition;
 use crate::middleware::cors::Cors;
 use crate::openapi;
 use crate::openapi::docs;
 use crate::problem::{Limit, Problem, Rejection};
+use crate::receive_limiter::ReceiveLimiter;
 use crate::request::options;
 use crate::response::ReadValues;
 
@@ -86,7 +86,7 @@ impl Gateway {
         let mut servers = servers.independent_calls();
         // A gateway in a server gets the values of the tree itself, and no copies.
         if !config.is_in_server {
-            servers = servers.intake(Arc::new(Intake::new(&config.flow)));
+            servers = servers.receive_limiter(Arc::new(ReceiveLimiter::new(&config.flow)));
         }
         let client = servers.build();
         let state = GatewayState {
@@ -199,12 +199,12 @@ impl Gateway {
     /// Admits the stream of a tree or a snapshot.
     pub(crate) fn acquire_stream_permit(&self) -> Result<StreamPermit, Problem> {
         let permit = self.acquire_one_of(&self.stream_permits).inspect_err(|_| self.config.flow.report_refusal())?;
-        Ok((permit, PROCESS.admit(Use::Downloads, TREE_BYTES)?))
+        Ok((permit, PROCESS.admit(Category::Downloads, TREE_BYTES)?))
     }
 
     /// Admits a wait for a lock.
     pub(crate) fn acquire_wait_permit(&self) -> Result<StreamPermit, Problem> {
-        Ok((self.acquire_one_of(&self.wait_permits)?, PROCESS.admit(Use::Waits, WAIT_BYTES)?))
+        Ok((self.acquire_one_of(&self.wait_permits)?, PROCESS.admit(Category::LockWaits, WAIT_BYTES)?))
     }
 
     fn acquire_one_of(&self, permits: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, Problem> {

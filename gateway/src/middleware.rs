@@ -32,7 +32,7 @@ use http_body::Body as _;
 use quorate_client::{Header, Reason, Span, TraceContext};
 use quorate_json::Hex;
 use quorate_net::connections::connection::Connection;
-use quorate_net::flow::FLOOR_BYTES;
+use quorate_net::flow::UNMETERED_BYTES;
 use tokio::sync::OwnedSemaphorePermit;
 use tower::{Layer, Service};
 
@@ -309,7 +309,7 @@ impl InFlightRequest {
         is_tree && self.method.is_safe()
     }
 
-    /// Gives a large, streamed or compressed response its [`ResponseBody`]. The response to a read waits for room.
+    /// Gives a large, streamed or compressed response its [`ResponseBody`]. The response to a read waits for memory.
     async fn prepare_body(&self, response: &mut Response) -> Result<(), Problem> {
         let is_compressed = self.gateway.config.compression && compression::negotiate(self.accepts_gzip, response);
         let content = Content::detach_from(response);
@@ -319,7 +319,7 @@ impl InFlightRequest {
         }
         let mut content = match (content, response.body().size_hint().exact()) {
             (Some(content), _) => content,
-            (None, Some(bytes)) if is_compressed || bytes > FLOOR_BYTES as u64 => {
+            (None, Some(bytes)) if is_compressed || bytes > UNMETERED_BYTES as u64 => {
                 let whole = Box::pin(to_bytes(std::mem::take(response.body_mut()), usize::MAX)).await;
                 Content::Whole(Message::own(whole.map_err(|error| Problem::new(Reason::Internal, error.to_string()))?))
             }
@@ -334,7 +334,7 @@ impl InFlightRequest {
         let body = ResponseBody::new(&self.gateway, self.connection.clone(), self.is_http2, content, is_compressed);
         // The response to a change is always sent, because the client has to know the result.
         let may_wait = is_read && response.status().is_success() && !UNLIMITED_PATHS.contains(&self.uri.path());
-        Box::pin(body.take_room(may_wait && response.extensions().get::<Admitted>().is_none())).await?;
+        Box::pin(body.reserve(may_wait && response.extensions().get::<Admitted>().is_none())).await?;
         *response.body_mut() = Body::new(body);
         Ok(())
     }

@@ -1,7 +1,7 @@
 //! The way of a large or streamed response to its client.
 //!
 //! A route makes [`Message`]s, which only refer to large values. The middleware puts them in a [`ResponseBody`], which
-//! takes room in the pool, and encodes and compresses one piece at a time. So a slow client holds one piece.
+//! reserves memory in the pool, and encodes and compresses one chunk at a time. So a slow client holds one chunk.
 
 mod gzip;
 mod message;
@@ -17,16 +17,16 @@ use axum::response::Response;
 use futures_util::{Stream, StreamExt as _};
 use parking_lot::Mutex;
 use quorate_client::{Error, Reason};
-use quorate_net::flow::FLOOR_BYTES;
+use quorate_net::flow::UNMETERED_BYTES;
 
 pub(crate) use self::message::{DOCUMENT_BYTES, Message, Values};
-pub(crate) use self::read_values::{Admitted, ReadValues, Turn};
+pub(crate) use self::read_values::{Admission, Admitted, ReadValues};
 pub(crate) use self::response_body::ResponseBody;
 use crate::middleware::omitted_body::OmittedBody;
 
 pub(crate) enum Content {
     Whole(Message),
-    /// Events, whose large values wait for room.
+    /// Events, whose large values wait for memory.
     Events(Box<dyn Source>),
     /// A tree or a snapshot. It was admitted with the memory of a message, so it does not wait again.
     Download(Box<dyn Source>),
@@ -52,10 +52,10 @@ fn lagged() -> Error {
 struct Attached(Arc<Mutex<Option<Content>>>);
 
 impl Content {
-    /// A message that fits the floor becomes a plain body.
+    /// A message that fits the unmetered allowance becomes a plain body.
     pub(crate) fn attach_to(self, response: &mut Response) {
         *response.body_mut() = match self {
-            Content::Whole(message) if message.len() <= FLOOR_BYTES => message.into_bytes().into(),
+            Content::Whole(message) if message.len() <= UNMETERED_BYTES => message.into_bytes().into(),
             content => {
                 response.extensions_mut().insert(Attached(Arc::new(Mutex::new(Some(content)))));
                 Body::new(OmittedBody)

@@ -23,7 +23,7 @@ use quorate_net::connections::probed::Probed;
 use quorate_net::connections::protocol_sniffer::{HttpVersion, ProtocolSniffer};
 use quorate_net::connections::request_body::RequestBody;
 use quorate_net::flow::TRANSFER_BYTES;
-use quorate_net::memory::{PROCESS, Use};
+use quorate_net::memory::{Category, PROCESS};
 use quorate_net::tls::Io;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
@@ -198,7 +198,7 @@ async fn serve_connection(Port { builders, routers, config }: &Port, stream: Tcp
         })
     }));
     let Some(mut http) = opening.await.flatten() else { return };
-    let _memory = matches!(http, Either::Right(_)).then(|| PROCESS.charge(Use::Connections, HTTP2_BYTES));
+    let _memory = matches!(http, Either::Right(_)).then(|| PROCESS.charge(Category::Connections, HTTP2_BYTES));
     for is_closing in [false, true] {
         let is_aborted = async {
             let overdue = async { Box::pin(time::sleep(BRIEF_MAX)).await };

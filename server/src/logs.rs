@@ -140,17 +140,17 @@ pub(crate) fn configs_of(header: &SnapshotHeader) -> Result<Configs, Failure> {
     Configs::decode(&mut Reader::new(header.config.clone())).map_err(|error| Failure::Other(undecodable(error)))
 }
 
-/// Says which founding a log is from, by its newest snapshot, or else by the first later marker that has an id.
-fn describe_founding(dir: &Path, log: &ReadOnlyLog<RealDisk>) -> Result<String, Failure> {
+/// Says which incarnation a log is from, by its newest snapshot, or else by the first later marker that has an id.
+fn describe_incarnation(dir: &Path, log: &ReadOnlyLog<RealDisk>) -> Result<String, Failure> {
     let snapshot = log.newest_snapshot_header();
     let mut configs = snapshot.as_ref().map(configs_of).transpose()?.unwrap_or_default();
     visit(dir, log, snapshot.map_or(Zxid::ZERO, |header| header.position.zxid), |frame| {
         if let Some(after) = configs.after(&frame) {
             configs = after;
         }
-        configs.founding_id().is_none()
+        configs.incarnation_id().is_none()
     })?;
-    Ok(match (configs.founding_id(), configs.lineage().recovered_at()) {
+    Ok(match (configs.incarnation_id(), configs.lineage().recovered_at()) {
         (Some(id), Some(zxid)) => format!("founding {id}, recovered at {zxid}"),
         (Some(id), None) => format!("founding {id}"),
         (None, _) => "founding unknown".to_owned(),
@@ -163,7 +163,7 @@ impl Dump {
         let (mut remaining, mut damaged) = (self.count.unwrap_or(u64::MAX), Ok(()));
         let parts = open(dir)?;
         if let Some(newest) = parts.last() {
-            print_message(format_args!("-- {}", describe_founding(dir, newest)?));
+            print_message(format_args!("-- {}", describe_incarnation(dir, newest)?));
         }
         for log in parts {
             self.print_part(&log, &mut remaining, printer)?;

@@ -199,8 +199,8 @@ async fn run_once(
     if config.ensemble.is_none() || server.was_alone() {
         server.wait_until_serving(SERVING_WAIT).await;
     }
-    // A server with data may have to end at once, because another one of the ensemble has other data. `zkServer.sh start`
-    // then reports the failure, because it does not see the addresses.
+    // A server with data may have to end at once, because another one of the ensemble has other data.
+    // `zkServer.sh start` then reports the failure, because it does not see the addresses.
     if !server.has_failed() {
         print_addresses(config, &addresses, &mut std::io::stdout().lock()).context("cannot print the addresses")?;
     }
@@ -230,7 +230,7 @@ async fn run_once(
         return Ok(None);
     }
     // A server whose state is wrong starts again in the same process.
-    if !matches!(failure, Some(Failure::Unsound | Failure::Outvoted)) {
+    if !matches!(failure, Some(Failure::Corrupt | Failure::Outvoted)) {
         service_manager.stopping();
     }
     tokio::select! {
@@ -251,7 +251,7 @@ async fn run_once(
     }
     match failure {
         None => Ok(None),
-        Some(Failure::Unsound) => Ok(Some(Restart(addresses))),
+        Some(Failure::Corrupt) => Ok(Some(Restart(addresses))),
         Some(Failure::Outvoted) => {
             Server::start_over(config)?;
             Ok(Some(Restart(addresses)))

@@ -8,7 +8,7 @@
 //! | --- | --- |
 //! | `rules` | the safety rules of the protocol; each can be disabled |
 //! | `discovery` | phase 1: propose an epoch, join, promise |
-//! | `synchronization` | phase 2: the follower's log becomes a prefix of the leader's; loans of a log |
+//! | `synchronization` | phase 2: the follower's log becomes a prefix of the leader's; log recovery |
 //! | `broadcast` | phase 3: propose, append, sync; readmission of wiped servers |
 //! | `faults` | broken connections, isolated leaders, leaders that step down, crashes, wiped disks |
 //! | `properties` | the invariants, and events that the search has to reach |
@@ -62,25 +62,26 @@ use self::zab::{Bounds, Zab};
 
 /// Bounds without `QUORATE_MODEL`.
 const USUAL_BOUNDS: [Bounds; 3] = [
-    Bounds { epochs: 3, budget: Budget { txns: 1, crashes: 1, cuts: 1, wipes: 0, loans: 1 } },
-    Bounds { epochs: 3, budget: Budget { txns: 2, crashes: 1, cuts: 1, wipes: 0, loans: 0 } },
-    Bounds { epochs: 2, budget: Budget { txns: 1, crashes: 1, cuts: 1, wipes: 1, loans: 0 } },
+    Bounds { epochs: 3, budget: Budget { txns: 1, crashes: 1, cuts: 1, wipes: 0, log_recoveries: 1 } },
+    Bounds { epochs: 3, budget: Budget { txns: 2, crashes: 1, cuts: 1, wipes: 0, log_recoveries: 0 } },
+    Bounds { epochs: 2, budget: Budget { txns: 1, crashes: 1, cuts: 1, wipes: 1, log_recoveries: 0 } },
 ];
 
 /// Bounds with `QUORATE_MODEL=large`.
 const LARGE_BOUNDS: [Bounds; 6] = [
-    Bounds { epochs: 4, budget: Budget { txns: 1, crashes: 2, cuts: 1, wipes: 0, loans: 1 } },
-    Bounds { epochs: 3, budget: Budget { txns: 1, crashes: 1, cuts: 1, wipes: 1, loans: 2 } },
-    Bounds { epochs: 3, budget: Budget { txns: 3, crashes: 2, cuts: 1, wipes: 0, loans: 0 } },
-    Bounds { epochs: 3, budget: Budget { txns: 1, crashes: 1, cuts: 1, wipes: 1, loans: 0 } },
-    Bounds { epochs: 4, budget: Budget { txns: 2, crashes: 2, cuts: 1, wipes: 0, loans: 0 } },
-    Bounds { epochs: 3, budget: Budget { txns: 2, crashes: 2, cuts: 1, wipes: 1, loans: 0 } },
+    Bounds { epochs: 4, budget: Budget { txns: 1, crashes: 2, cuts: 1, wipes: 0, log_recoveries: 1 } },
+    Bounds { epochs: 3, budget: Budget { txns: 1, crashes: 1, cuts: 1, wipes: 1, log_recoveries: 2 } },
+    Bounds { epochs: 3, budget: Budget { txns: 3, crashes: 2, cuts: 1, wipes: 0, log_recoveries: 0 } },
+    Bounds { epochs: 3, budget: Budget { txns: 1, crashes: 1, cuts: 1, wipes: 1, log_recoveries: 0 } },
+    Bounds { epochs: 4, budget: Budget { txns: 2, crashes: 2, cuts: 1, wipes: 0, log_recoveries: 0 } },
+    Bounds { epochs: 3, budget: Budget { txns: 2, crashes: 2, cuts: 1, wipes: 1, log_recoveries: 0 } },
 ];
 
 /// Time for each of the large bounds, which `QUORATE_TEST_SCALE` multiplies. The nearest states are visited first.
 const LARGE_TIME: Duration = Duration::from_secs(20);
 
-/// Visits all states within the bounds, or as many as time allows. Returns the `sometimes` properties that were reached.
+/// Visits all states within the bounds, or as many as time allows. Returns the `sometimes` properties that were
+/// reached.
 fn search(bounds: Bounds, time_max: Option<Duration>) -> BTreeSet<&'static str> {
     let began = Instant::now();
     let zab = Zab { rules: Rules::default(), bounds };

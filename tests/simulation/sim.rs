@@ -2,9 +2,9 @@
 //! determines all events.
 //!
 //! The replicas, their scheduler, the work of the disk threads and the storage are production code. The simulated disks
-//! lose unsynced data, tear writes, fail and fill up. The simulated network has distances and rates, loses messages, and
-//! is partitioned. A seed first draws the kinds and rates of its faults, then everything else. At the end all faults
-//! stop, and the ensemble has to recover.
+//! lose unsynced data, tear writes, fail and fill up. The simulated network has distances and rates, loses messages,
+//! and is partitioned. A seed first draws the kinds and rates of its faults, then everything else. At the end all
+//! faults stop, and the ensemble has to recover.
 //!
 //! | file | holds |
 //! | --- | --- |
@@ -144,7 +144,7 @@ const REQUIRED_EVENTS: &[&str] = &[
     "slow syncs",
     "parts of messages",
     "hole x leading",
-    "handoffs for a loan",
+    "handoffs for log recovery",
     "flip x leading",
     "flip x following",
     "unsound x leading",

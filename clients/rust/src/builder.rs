@@ -12,7 +12,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 
 use crate::chroot::Chroot;
 use crate::connection::connection_pool::ConnectionPool;
-use crate::connection::intake::Intake;
+use crate::connection::receive_limiter::ReceiveLimiter;
 use crate::connection::{ConnectionManager, Connector, Dialer, is_exposed};
 use crate::core::observed_state::ObservedState;
 use crate::core::request_ids::RequestIds;
@@ -46,7 +46,7 @@ pub struct Builder {
     in_order: bool,
     connector: Connector,
     in_process: Option<Arc<dyn Transport>>,
-    intake: Option<Arc<dyn Intake>>,
+    receive_limiter: Option<Arc<dyn ReceiveLimiter>>,
     has_independent_calls: bool,
     tls: Option<Tls>,
     credentials: Credentials,
@@ -66,7 +66,7 @@ impl Default for Builder {
             in_order: false,
             connector: Connector::Tcp,
             in_process: None,
-            intake: None,
+            receive_limiter: None,
             has_independent_calls: false,
             tls: None,
             credentials: Credentials::default(),
@@ -276,7 +276,7 @@ impl Builder {
         let dialer = Dialer::new(self.addresses, self.connector, self.tls, self.connect_timeout)
             .in_order(self.in_order)
             .with_in_process(self.in_process)
-            .with_intake(self.intake);
+            .with_receive_limiter(self.receive_limiter);
         let dialer = dialer.require_token_support(self.credentials.need_token_support());
         let new_pool = |dialer| {
             let first = ConnectionManager::new(Arc::new(dialer), Arc::clone(&observed));

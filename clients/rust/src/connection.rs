@@ -9,11 +9,11 @@ pub(crate) mod connection_pool;
 mod connector;
 mod dialer;
 mod handshake_probe;
-pub(crate) mod intake;
 mod message_scanner;
 mod network_transport;
 mod proxy;
 mod race;
+pub(crate) mod receive_limiter;
 mod response_check;
 pub(crate) mod responses;
 mod standard_services;
@@ -35,8 +35,8 @@ use tonic::transport::Channel;
 
 use self::authorized_transport::AuthorizedTransport;
 use self::dialer::Dialed;
-use self::intake::Intake;
 use self::network_transport::NetworkTransport;
+use self::receive_limiter::ReceiveLimiter;
 use self::response_check::ResponseCheck;
 use self::transfer_monitor::TransferProgress;
 use crate::core::backoff::Backoff;
@@ -75,7 +75,7 @@ pub(crate) struct Connection {
     pub(crate) transfers: TransferProgress,
     /// Whether a narrow window would slow a stream down.
     is_distant: bool,
-    intake: Option<Arc<dyn Intake>>,
+    receive_limiter: Option<Arc<dyn ReceiveLimiter>>,
     /// Index of the server's address in the [`Dialer`].
     address_index: usize,
     /// Address of the server if others on the network can read the connection; `None` with TLS and on loopback.
@@ -97,7 +97,7 @@ impl Connection {
             grpc_channel: None,
             transfers: TransferProgress::default(),
             is_distant: false,
-            intake: None,
+            receive_limiter: None,
             address_index,
             exposed_address: None,
             looking_since: Mutex::new(None),
@@ -112,13 +112,13 @@ impl Connection {
         let transport = NetworkTransport {
             channel: dialed.channel.clone(),
             response_check: response_check.clone(),
-            intake: dialer.intake.clone(),
+            receive_limiter: dialer.receive_limiter.clone(),
         };
         Connection {
             grpc_channel: Some(dialed.channel),
             transfers: dialed.transfers,
             is_distant: dialer.record_round_trip(address_index, dialed.round_trip) >= DISTANT,
-            intake: dialer.intake.clone(),
+            receive_limiter: dialer.receive_limiter.clone(),
             exposed_address: dialer.exposed_address(address_index).map(str::to_owned),
             response_check,
             ..Connection::new(Arc::new(transport), address_index)
@@ -150,7 +150,7 @@ impl Connection {
         if !self.is_distant {
             return None;
         }
-        self.intake.as_ref()?.reserve_window(dialer::STREAM_WINDOW_BYTES as usize)
+        self.receive_limiter.as_ref()?.reserve_window(dialer::STREAM_WINDOW_BYTES as usize)
     }
 
     /// Marks the error as that of an unapplied write if an API other than the gRPC API replied to the call.
@@ -357,7 +357,8 @@ impl ConnectionManager {
         failure.unwrap_or_else(|| Error::new(Reason::Timeout, UNSENT))
     }
 
-    /// Retires the connection after this failure, unless a proxy has answered: its next stream may reach another server.
+    /// Retires the connection after this failure, unless a proxy has answered: its next stream may reach another
+    /// server.
     pub(crate) fn retire_unless_proxy_works(&self, connection: &Arc<Connection>, error: &Error) {
         match error.is_foreign() && connection.response_check.take_proxy_failure() {
             true => self.record_looking(connection),

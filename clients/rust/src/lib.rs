@@ -75,7 +75,7 @@ pub use self::cluster::members::{
 pub use self::cluster::tenant::{Tenant, TenantLimits, TenantOverhead, TenantPage, TenantState, TenantUsage};
 pub use self::cluster::who_am_i::{Caller, Identity, WhoAmI};
 #[doc(hidden)]
-pub use self::connection::intake::Intake;
+pub use self::connection::receive_limiter::ReceiveLimiter;
 pub use self::connection::tls::Tls;
 pub use self::error::{Error, Reason};
 pub use self::health::{Health, Stale};

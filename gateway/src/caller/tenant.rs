@@ -1,7 +1,7 @@
-//! `CallerTenant`: the tenant for which the room of a caller counts.
+//! `CallerTenant`: the tenant for which the reservations of a caller count.
 //!
 //! Only the servers can verify a token, or the choice in `Quorate-Tenant`. So the gateway asks them when a caller first
-//! needs room. A caller that they do not confirm has no tenant.
+//! needs a reservation. A caller that they do not confirm has no tenant.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! Reads the bodies of requests. A body above the floor waits for room in the pool, and may take any time while it
-//! makes progress.
+//! Reads the bodies of requests. A body above the unmetered allowance waits for a reservation, and may take any time
+//! while it makes progress.
 
 use std::time::Duration;
 
@@ -9,8 +9,8 @@ use http::Version;
 use http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_RANGE, CONTENT_TYPE, HeaderMap, HeaderValue, ORIGIN};
 use http_body_util::BodyExt;
 use quorate_client::Reason;
-use quorate_net::flow::Direction::Arriving;
-use quorate_net::flow::{Account, FLOOR_BYTES, Room};
+use quorate_net::flow::Direction::Inbound;
+use quorate_net::flow::{Account, Reservation, UNMETERED_BYTES};
 use serde::de::DeserializeOwned;
 use tokio::time;
 use tokio_util::sync::CancellationToken;
@@ -29,10 +29,10 @@ pub(crate) struct ReceivedBody {
     pub(crate) permit: BodyPermit,
 }
 
-/// The room of a body, which a route keeps until it has the answer. `None` within the floor.
-pub(crate) type BodyPermit = Option<Room>;
+/// The reservation of a body, which a route keeps until it has the answer. `None` within the unmetered allowance.
+pub(crate) type BodyPermit = Option<Reservation>;
 
-/// Reads the whole body. A body that arrives in one piece, such as a small body, is not copied.
+/// Reads the whole body. A body that arrives in one chunk, such as a small body, is not copied.
 pub(crate) async fn read(gateway: &Gateway, headers: &HeaderMap, body: Body) -> Result<ReceivedBody, Problem> {
     let config = &gateway.config;
     if headers.contains_key(CONTENT_RANGE) {
@@ -45,7 +45,7 @@ pub(crate) async fn read(gateway: &Gateway, headers: &HeaderMap, body: Body) -> 
     }
     let declared = declared.map(|length| length as usize);
     let mut upload = Upload { config, body, declared, first: Bytes::new(), whole: Vec::new() };
-    let permit = match time::timeout(UNWATCHED_MAX, upload.read_up_to(FLOOR_BYTES, None)).await {
+    let permit = match time::timeout(UNWATCHED_MAX, upload.read_up_to(UNMETERED_BYTES, None)).await {
         Ok(Ok(true)) => None,
         Ok(Err(problem)) => return Err(problem),
         // Boxed, so that it does not enlarge the future of every request.
@@ -115,7 +115,7 @@ pub(crate) fn check_unencoded(headers: &HeaderMap) -> Result<(), Problem> {
     Err(Problem::rejection(Rejection::UnsupportedMediaType, detail))
 }
 
-/// A body while it arrives. A single piece stays in `first`. When a second piece arrives, all data moves to `whole`.
+/// A body while it arrives. A single chunk stays in `first`. When a second chunk arrives, all data moves to `whole`.
 struct Upload<'a> {
     config: &'a Config,
     body: Body,
@@ -134,17 +134,17 @@ impl Upload<'_> {
         let close = closed.clone();
         let account = self.config.flow.open(address, move |_| close.cancel());
         let reading = async {
-            if self.read_up_to(FLOOR_BYTES, Some(&account)).await? {
+            if self.read_up_to(UNMETERED_BYTES, Some(&account)).await? {
                 return Ok(None);
             }
             let bytes = self.declared.unwrap_or(self.config.body_bytes_max);
             let buffered_bytes =
-                if version == Some(Version::HTTP_2) { STREAM_WINDOW_BYTES as usize } else { FLOOR_BYTES };
+                if version == Some(Version::HTTP_2) { STREAM_WINDOW_BYTES as usize } else { UNMETERED_BYTES };
             gateway.tenant.enter(&account).await;
-            let mut room = account.claim(Arriving, bytes, bytes.min(self.len() + buffered_bytes)).await?;
+            let mut reservation = account.reserve(Inbound, bytes, bytes.min(self.len() + buffered_bytes)).await?;
             self.read_up_to(self.config.body_bytes_max, Some(&account)).await?;
-            room.resize(self.len());
-            Ok(Some(room))
+            reservation.resize(self.len());
+            Ok(Some(reservation))
         };
         let stalled = || Problem::rejection(Rejection::RequestTimeout, "the body has stopped arriving; send it again");
         closed.run_until_cancelled(reading).await.ok_or_else(stalled)?
@@ -152,15 +152,17 @@ impl Upload<'_> {
 
     /// Returns `true` at the end of the body, and `false` as soon as it is known to exceed `bytes_max`.
     async fn read_up_to(&mut self, bytes_max: usize, account: Option<&Account>) -> Result<bool, Problem> {
-        let mut owed = account.map(|account| account.owed(Arriving));
-        owed.iter_mut().for_each(|owed| owed.set(self.declared.unwrap_or(bytes_max).max(1)));
+        let mut backlog = account.map(|account| account.backlog(Inbound));
+        if let Some(backlog) = &mut backlog {
+            backlog.set(self.declared.unwrap_or(bytes_max).max(1));
+        }
         while self.len().max(self.declared.unwrap_or(0)) <= bytes_max {
             let Some(frame) = self.body.frame().await else { return Ok(true) };
             let frame =
                 frame.map_err(|error| Problem::bad_arguments(format!("the body could not be read: {error}")))?;
             // Trailers are ignored.
             let data = frame.into_data().unwrap_or_default();
-            account.inspect(|account| account.moved(Arriving, data.len()));
+            account.inspect(|account| account.record_progress(Inbound, data.len()));
             self.push(data)?;
         }
         Ok(false)

@@ -1,6 +1,6 @@
-//! `Gzip`: compresses a body piece by piece (RFC 1952).
+//! `Gzip`: compresses a body chunk by chunk (RFC 1952).
 //!
-//! A compressor takes 300 KiB, which a slow client must not hold. So no piece refers to earlier ones, and all bodies of
+//! A compressor takes 300 KiB, which a slow client must not hold. So no chunk refers to earlier ones, and all bodies of
 //! a thread use the same compressor.
 
 use std::cell::RefCell;
@@ -26,10 +26,10 @@ pub(super) struct Gzip {
 }
 
 impl Gzip {
-    /// The client can decode the result without the next piece.
-    pub(super) fn compress(&mut self, piece: &[u8], is_last: bool) -> Bytes {
+    /// The client can decode the result without the next chunk.
+    pub(super) fn compress(&mut self, chunk: &[u8], is_last: bool) -> Bytes {
         // A byte takes at most nine bits.
-        let mut out = Vec::with_capacity(piece.len() + piece.len() / 8 + FRAMING_BYTES);
+        let mut out = Vec::with_capacity(chunk.len() + chunk.len() / 8 + FRAMING_BYTES);
         if !std::mem::replace(&mut self.has_begun, true) {
             out.extend_from_slice(&HEADER);
         }
@@ -37,19 +37,19 @@ impl Gzip {
             compressor.reset();
             let flush = if is_last { FlushCompress::Finish } else { FlushCompress::Sync };
             loop {
-                let rest = &piece[compressor.total_in() as usize..];
+                let rest = &chunk[compressor.total_in() as usize..];
                 compressor.compress_vec(rest, &mut out, flush).expect("all bytes can be compressed");
-                if out.len() < out.capacity() && compressor.total_in() == piece.len() as u64 {
+                if out.len() < out.capacity() && compressor.total_in() == chunk.len() as u64 {
                     break;
                 }
                 out.reserve(FRAMING_BYTES);
             }
         });
-        self.checksum.update(piece);
+        self.checksum.update(chunk);
         if is_last {
             out.extend([self.checksum.sum(), self.checksum.amount()].into_iter().flat_map(u32::to_le_bytes));
         }
-        // A connection takes many pieces if they are short.
+        // A connection takes many chunks if they are short.
         out.shrink_to_fit();
         out.into()
     }

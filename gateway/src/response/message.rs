@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use bytes::{Buf as _, Bytes};
 use quorate_json::Encoding;
-use quorate_net::flow::{FLOOR_BYTES, PIECE_BYTES, SHARED_VALUE_BYTES};
+use quorate_net::flow::{CHUNK_BYTES, SHARED_VALUE_BYTES, UNMETERED_BYTES};
 use serde::Serialize;
 
 use super::value::{Form, SPACE_BYTES_MIN, Value};
@@ -77,9 +77,9 @@ impl Message {
         self.own_bytes + self.tail.capacity()
     }
 
-    /// Whether its own text or one of its values is above the floor.
+    /// Whether its own text or one of its values is above the unmetered allowance.
     pub(super) fn has_large_part(&self) -> bool {
-        self.own_bytes() > FLOOR_BYTES || self.parts.iter().any(|part| part.unsent.len() > FLOOR_BYTES)
+        self.own_bytes() > UNMETERED_BYTES || self.parts.iter().any(|part| part.unsent.len() > UNMETERED_BYTES)
     }
 
     /// Counts the values, too, as memory of this message.
@@ -122,18 +122,18 @@ impl Message {
         }
     }
 
-    /// Removes at most [`PIECE_BYTES`]. Only with `may_slice` can the piece keep more than itself in memory.
-    pub(super) fn next_piece(&mut self, may_slice: bool) -> Bytes {
-        if self.parts.is_empty() && self.tail.len() <= PIECE_BYTES {
+    /// Removes at most [`CHUNK_BYTES`]. Only with `may_slice` can the chunk keep more than itself in memory.
+    pub(super) fn next_chunk(&mut self, may_slice: bool) -> Bytes {
+        if self.parts.is_empty() && self.tail.len() <= CHUNK_BYTES {
             return std::mem::take(&mut self.tail).into();
         }
         self.close_tail();
         match self.parts.front_mut() {
-            Some(part) if may_slice && part.form() == Form::Verbatim && part.unsent.len() > PIECE_BYTES => {
-                self.parts_bytes -= PIECE_BYTES;
-                part.unsent.split_to(PIECE_BYTES)
+            Some(part) if may_slice && part.form() == Form::Verbatim && part.unsent.len() > CHUNK_BYTES => {
+                self.parts_bytes -= CHUNK_BYTES;
+                part.unsent.split_to(CHUNK_BYTES)
             }
-            _ => self.encode(PIECE_BYTES),
+            _ => self.encode(CHUNK_BYTES),
         }
     }
 
@@ -146,22 +146,22 @@ impl Message {
     }
 
     fn encode(&mut self, bytes_max: usize) -> Bytes {
-        let mut piece = Vec::with_capacity(self.parts_bytes.min(bytes_max + SPACE_BYTES_MIN));
-        while piece.len() < bytes_max
+        let mut chunk = Vec::with_capacity(self.parts_bytes.min(bytes_max + SPACE_BYTES_MIN));
+        while chunk.len() < bytes_max
             && let Some(part) = self.parts.front_mut()
         {
-            let taken = part.form().encode(&part.unsent, SPACE_BYTES_MIN.max(bytes_max - piece.len()), &mut piece);
+            let taken = part.form().encode(&part.unsent, SPACE_BYTES_MIN.max(bytes_max - chunk.len()), &mut chunk);
             part.unsent.advance(taken);
             if part.unsent.is_empty() {
                 self.parts.pop_front();
             }
         }
-        // A piece is filled to the last byte, because a connection that has less gets a second one.
-        if piece.len() > bytes_max {
-            self.parts.push_front(Part { unsent: piece.split_off(bytes_max).into(), value: None });
+        // A chunk is filled to the last byte, because a connection that has less gets a second one.
+        if chunk.len() > bytes_max {
+            self.parts.push_front(Part { unsent: chunk.split_off(bytes_max).into(), value: None });
         }
-        self.parts_bytes -= piece.len();
-        piece.into()
+        self.parts_bytes -= chunk.len();
+        chunk.into()
     }
 }
 

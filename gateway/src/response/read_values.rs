@@ -1,5 +1,5 @@
 //! `ReadValues`: the large values that a separate gateway has read for its clients. No tree keeps them there, so the
-//! first reader of each holds room for it.
+//! first reader of each holds a reservation for it.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -7,55 +7,64 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use parking_lot::Mutex;
-use quorate_net::flow::Direction::Leaving;
-use quorate_net::flow::Room;
+use quorate_net::flow::Direction::Outbound;
+use quorate_net::flow::Reservation;
 use quorate_net::memory::NoMemory;
 
 use crate::gateway::Gateway;
 
-/// The addresses of the values that have room. Clones share them.
+/// The addresses of the values for which a reader holds a reservation. Clones share them.
 #[derive(Clone, Default)]
 pub(crate) struct ReadValues(Arc<Mutex<HashSet<usize>>>);
 
-/// The extension of a response that has had its turn. It may hold room, so it must not wait for more.
+/// The extension of a response whose value was admitted. It may hold a reservation, so it must not wait for another.
 #[derive(Clone)]
 pub(crate) struct Admitted;
 
-pub(crate) enum Turn {
+pub(crate) enum Admission {
     Send(Bytes, Option<Admitted>),
-    /// The value was dropped during the wait for this room.
-    ReadAgain(Room),
+    /// The value was dropped during the wait for this reservation.
+    ReadAgain(Reservation),
 }
 
 struct Held {
     data: Bytes,
     values: ReadValues,
-    _room: Room,
+    _reservation: Reservation,
 }
 
 impl ReadValues {
-    /// With the `room` of [`Turn::ReadAgain`], the result is [`Turn::Send`].
-    pub(crate) async fn admit(&self, gateway: &Gateway, data: Bytes, room: Option<Room>) -> Result<Turn, NoMemory> {
+    /// With the `reservation` of [`Admission::ReadAgain`], the result is [`Admission::Send`].
+    pub(crate) async fn admit(
+        &self,
+        gateway: &Gateway,
+        data: Bytes,
+        reservation: Option<Reservation>,
+    ) -> Result<Admission, NoMemory> {
         let address = data.as_ptr().addr();
-        let mut room = match room {
-            Some(room) => room,
-            None if self.0.lock().contains(&address) => return Ok(Turn::Send(data, None)),
+        let mut reservation = match reservation {
+            Some(reservation) => reservation,
+            None if self.0.lock().contains(&address) => return Ok(Admission::Send(data, None)),
             None => {
-                // It owes nothing. The pool closes a stalled reader by the account of its body.
+                // This account has no backlog. The pool evicts a stalled reader by the account of its response body.
                 let account = gateway.config.flow.open(gateway.peer.map(|(address, _)| address), drop);
                 gateway.tenant.enter(&account).await;
-                let mut claim = account.claim(Leaving, data.len(), 0);
-                let Some(decided) = (&mut claim).now_or_never() else {
+                let mut pending = account.reserve(Outbound, data.len(), 0);
+                let Some(decided) = (&mut pending).now_or_never() else {
                     drop(data);
-                    return claim.await.map(Turn::ReadAgain);
+                    return pending.await.map(Admission::ReadAgain);
                 };
                 decided?
             }
         };
-        room.resize(data.len());
+        reservation.resize(data.len());
         let is_first = self.0.lock().insert(address);
-        let data = if is_first { Bytes::from_owner(Held { data, values: self.clone(), _room: room }) } else { data };
-        Ok(Turn::Send(data, Some(Admitted)))
+        let data = if is_first {
+            Bytes::from_owner(Held { data, values: self.clone(), _reservation: reservation })
+        } else {
+            data
+        };
+        Ok(Admission::Send(data, Some(Admitted)))
     }
 }
 

@@ -13,8 +13,8 @@ use http_body::{Body, Frame, SizeHint};
 use parking_lot::Mutex;
 use quorate_client::Error;
 use quorate_net::connections::connection::Connection;
-use quorate_net::flow::Direction::Leaving;
-use quorate_net::flow::{Account, FLOOR_BYTES, Owed, PIECE_BYTES, Room, TRANSFER_BYTES, Transfer};
+use quorate_net::flow::Direction::Outbound;
+use quorate_net::flow::{Account, Backlog, CHUNK_BYTES, Reservation, TRANSFER_BYTES, Transfer, UNMETERED_BYTES};
 use quorate_net::memory::NoMemory;
 use tokio::task::coop;
 
@@ -22,10 +22,10 @@ use super::gzip::Gzip;
 use super::{Content, Message, Source, lagged};
 use crate::caller::tenant::CallerTenant;
 use crate::gateway::Gateway;
-use crate::intake::claim_until_granted;
+use crate::receive_limiter::reserve_until_granted;
 
-/// Pieces up to this size are not lent, which would take an allocation. Hyper buffers few of them.
-const UNLENT_BYTES_MAX: usize = 1024;
+/// Chunks up to this size are not tracked by the transfer, which would take an allocation. Hyper buffers few of them.
+const UNTRACKED_BYTES_MAX: usize = 1024;
 
 /// Bytes that count as one operation in Tokio's budget of 128, so that a task with a fast client yields after 64 KiB.
 const OPERATION_BYTES: usize = 512;
@@ -40,19 +40,19 @@ struct Sending {
     source: Option<Box<dyn Source>>,
     is_download: bool,
     message: Message,
-    /// `None` after the last piece, too.
+    /// `None` after the last chunk, too.
     gzip: Option<Gzip>,
-    /// A piece can stay with a closed HTTP/2 stream, so there it must not keep its value or the room.
+    /// A chunk can stay with a closed HTTP/2 stream, so there it must not keep its value or the reservation.
     is_http2: bool,
     account: Account,
     tenant: CallerTenant,
-    claim: Option<BoxFuture<'static, Room>>,
-    room: Option<Room>,
+    pending: Option<BoxFuture<'static, Reservation>>,
+    reservation: Option<Reservation>,
     transfer: Transfer,
-    /// `message` and `unlent_bytes`.
-    owed: Owed,
-    /// The last piece, unless it was lent. It has moved when hyper asks for more.
-    unlent_bytes: usize,
+    /// `message` and `untracked_bytes`.
+    backlog: Backlog,
+    /// The last chunk, unless the transfer tracks it. It counts as progress when hyper asks for more.
+    untracked_bytes: usize,
     unbudgeted_bytes: usize,
     waker: Waker,
 }
@@ -79,8 +79,9 @@ impl ResponseBody {
             connection.iter().filter(|_| !is_http2).for_each(Connection::abort);
         });
         // The client has to take the head of the response first.
-        let (mut owed, unlent_bytes) = (account.owed(Leaving), 1);
-        owed.set(message.len() + unlent_bytes);
+        let mut backlog = account.backlog(Outbound);
+        let untracked_bytes = 1;
+        backlog.set(message.len() + untracked_bytes);
         *shared.lock() = Some(Sending {
             source,
             is_download,
@@ -88,41 +89,41 @@ impl ResponseBody {
             gzip: is_compressed.then(Gzip::default),
             is_http2,
             tenant: gateway.tenant.clone(),
-            claim: None,
-            room: None,
+            pending: None,
+            reservation: None,
             transfer: Transfer::new(&account),
             account,
-            owed,
-            unlent_bytes,
+            backlog,
+            untracked_bytes,
             unbudgeted_bytes: 0,
             waker: Waker::noop().clone(),
         });
         ResponseBody(shared)
     }
 
-    /// Takes the room for a whole response, before its status is sent. Without `may_wait` it never fails.
-    pub(crate) async fn take_room(&self, may_wait: bool) -> Result<(), NoMemory> {
+    /// Reserves the memory for a whole response, before its status is sent. Without `may_wait` it never fails.
+    pub(crate) async fn reserve(&self, may_wait: bool) -> Result<(), NoMemory> {
         let (account, tenant, bytes, own_bytes) = match &*self.0.lock() {
-            Some(it) if it.message.len() > FLOOR_BYTES => {
-                (it.account.clone(), it.tenant.clone(), it.room_bytes(), it.message.own_bytes())
+            Some(it) if it.message.len() > UNMETERED_BYTES => {
+                (it.account.clone(), it.tenant.clone(), it.reservation_bytes(), it.message.own_bytes())
             }
             _ => return Ok(()),
         };
         tenant.enter(&account).await;
-        let room = match may_wait {
-            true => account.claim(Leaving, bytes, own_bytes).await?,
-            false => account.charge(Leaving, bytes),
+        let reservation = match may_wait {
+            true => account.reserve(Outbound, bytes, own_bytes).await?,
+            false => account.charge(Outbound, bytes),
         };
         if let Some(sending) = &mut *self.0.lock() {
-            sending.room = Some(room);
+            sending.reservation = Some(reservation);
         }
         Ok(())
     }
 }
 
 impl Sending {
-    fn poll_piece(&mut self, context: &mut Context<'_>) -> Poll<Option<Result<Bytes, Error>>> {
-        self.account.moved(Leaving, std::mem::take(&mut self.unlent_bytes));
+    fn poll_chunk(&mut self, context: &mut Context<'_>) -> Poll<Option<Result<Bytes, Error>>> {
+        self.account.record_progress(Outbound, std::mem::take(&mut self.untracked_bytes));
         while self.unbudgeted_bytes >= OPERATION_BYTES {
             ready!(coop::poll_proceed(context)).made_progress();
             self.unbudgeted_bytes -= OPERATION_BYTES;
@@ -131,7 +132,7 @@ impl Sending {
         while self.message.is_empty()
             && let Some(source) = &mut self.source
         {
-            self.room = None;
+            self.reservation = None;
             match ready!(source.poll_message(context)) {
                 Some(Ok(message)) => self.begin(message),
                 None => self.source = None,
@@ -142,54 +143,55 @@ impl Sending {
                 }
             }
         }
-        if let Some(claim) = &mut self.claim {
-            (self.room, self.claim) = (Some(ready!(claim.as_mut().poll(context))), None);
+        if let Some(pending) = &mut self.pending {
+            self.reservation = Some(ready!(pending.as_mut().poll(context)));
+            self.pending = None;
         }
-        Poll::Ready((!self.has_ended()).then(|| Ok(self.next_piece())))
+        Poll::Ready((!self.has_ended()).then(|| Ok(self.next_chunk())))
     }
 
     fn begin(&mut self, message: Message) {
         self.message = message;
-        // Small events need no more room together than one by one.
-        if self.message.len() > FLOOR_BYTES && self.message.has_large_part() {
+        // Small events need no more memory together than one by one.
+        if self.message.len() > UNMETERED_BYTES && self.message.has_large_part() {
             let (account, tenant) = (self.account.clone(), self.tenant.clone());
-            // A long text is made of deliveries for which a server holds room until it is sent, so it must not wait.
-            let may_wait = !self.is_download && self.message.own_bytes() <= FLOOR_BYTES;
-            let bytes = self.room_bytes();
-            self.claim = Some(Box::pin(async move {
+            // A long text is made of deliveries for which a server holds memory until it is sent, so it must not wait.
+            let may_wait = !self.is_download && self.message.own_bytes() <= UNMETERED_BYTES;
+            let bytes = self.reservation_bytes();
+            self.pending = Some(Box::pin(async move {
                 tenant.enter(&account).await;
                 if may_wait {
-                    claim_until_granted(&account, Leaving, bytes).await
+                    reserve_until_granted(&account, Outbound, bytes).await
                 } else {
-                    account.charge(Leaving, bytes)
+                    account.charge(Outbound, bytes)
                 }
             }));
         }
     }
 
-    fn next_piece(&mut self) -> Bytes {
-        let mut piece = self.message.next_piece(!self.is_http2 || self.gzip.is_some());
-        self.unbudgeted_bytes += piece.len();
+    fn next_chunk(&mut self) -> Bytes {
+        let mut chunk = self.message.next_chunk(!self.is_http2 || self.gzip.is_some());
+        self.unbudgeted_bytes += chunk.len();
         if let Some(mut gzip) = self.gzip.take() {
             let is_last = self.has_ended();
-            piece = gzip.compress(&piece, is_last);
+            chunk = gzip.compress(&chunk, is_last);
             self.gzip = (!is_last).then_some(gzip);
         }
-        if piece.len() <= UNLENT_BYTES_MAX {
-            self.unlent_bytes = piece.len();
-            return piece;
+        if chunk.len() <= UNTRACKED_BYTES_MAX {
+            self.untracked_bytes = chunk.len();
+            return chunk;
         }
-        let floor_bytes = if self.room.is_some() { 0 } else { piece.len() };
-        // Each piece is a transfer of its own, so that the room of the message stays here.
-        self.transfer.begin(self.account.charge(Leaving, floor_bytes), TRANSFER_BYTES);
-        let lent = self.transfer.lend(piece);
+        let unmetered_bytes = if self.reservation.is_some() { 0 } else { chunk.len() };
+        // Each chunk is a transfer of its own, so that the reservation of the message stays here.
+        self.transfer.begin(self.account.charge(Outbound, unmetered_bytes), TRANSFER_BYTES);
+        let tracked = self.transfer.track(chunk);
         self.transfer.finish();
-        lent
+        tracked
     }
 
-    /// Compressed pieces are not full, so a connection can have two.
-    fn room_bytes(&self) -> usize {
-        self.message.own_bytes() + TRANSFER_BYTES + self.gzip.as_ref().map_or(0, |_| PIECE_BYTES)
+    /// Compressed chunks are not full, so a connection can have two.
+    fn reservation_bytes(&self) -> usize {
+        self.message.own_bytes() + TRANSFER_BYTES + self.gzip.as_ref().map_or(0, |_| CHUNK_BYTES)
     }
 
     fn has_ended(&self) -> bool {
@@ -204,9 +206,9 @@ impl Body for ResponseBody {
     fn poll_frame(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Error>>> {
         let Some(sending) = &mut *self.0.lock() else { return Poll::Ready(Some(Err(lagged()))) };
         sending.waker.clone_from(context.waker());
-        let piece = sending.poll_piece(context);
-        sending.owed.set(sending.message.len() + sending.unlent_bytes);
-        piece.map_ok(Frame::data)
+        let chunk = sending.poll_chunk(context);
+        sending.backlog.set(sending.message.len() + sending.untracked_bytes);
+        chunk.map_ok(Frame::data)
     }
 
     fn is_end_stream(&self) -> bool {

@@ -43,7 +43,7 @@ impl Value {
     /// The data as the content of a string in JSON.
     pub(super) fn in_json(data: &Bytes) -> Arc<Value> {
         if let Some(same) = LAST.with_borrow(Weak::upgrade).filter(|last| std::ptr::eq(&*last.data, &**data)) {
-            // With the caller's own reference, because that of another reader can hold room.
+            // With the caller's own reference, because that of another reader can hold a reservation.
             return Arc::new(Value { data: data.clone(), ..*same });
         }
         let (form, encoded_bytes) = match str::from_utf8(data).ok().and_then(text_bytes) {

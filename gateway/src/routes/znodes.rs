@@ -12,7 +12,7 @@ use http::{StatusCode, Uri};
 use quorate_client::ops::SetData;
 use quorate_client::{Call, CallOptions, Client, CreateMode, Reason, Stat};
 use quorate_json::{Mode, StatDocument, ZnodeDocument};
-use quorate_net::flow::FLOOR_BYTES;
+use quorate_net::flow::UNMETERED_BYTES;
 use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
 
@@ -26,7 +26,7 @@ use crate::problem::{Problem, ProblemDocument};
 use crate::representation::{self, ENVELOPE_TYPE, RAW_TYPE, SentEnvelope, SentZnode, Written};
 use crate::request::options::{self, Consistency, Preference};
 use crate::request::{body, path, query};
-use crate::response::{Content, Message, Turn, Values};
+use crate::response::{Admission, Content, Message, Values};
 
 /// Start of the URL paths of znodes. The path of the znode follows, without its leading slash.
 pub(crate) const PREFIX: &str = "/v1/znodes/";
@@ -154,18 +154,19 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
 
 /// Reads a znode. The response has the data even if the status is 304: the middleware removes it.
 async fn read(gateway: &Gateway, path: &str, options: CallOptions, headers: &HeaderMap) -> Result<Response, Problem> {
-    let (representation, mut room) = (Representation::accepted(headers), None);
+    let representation = Representation::accepted(headers);
+    let mut reservation = None;
     let (found, status, admitted) = loop {
         let found = gateway.client.get(path).options(options.clone()).send().await;
         let mut found = found.map_err(|error| Problem::from(error).with_path(path))?;
         let status = check_conditions(gateway, path, &found.stat, representation, headers)?;
         let is_kept = !gateway.config.is_in_server && status == StatusCode::OK;
-        let Some(data) = found.data.take_if(|data| is_kept && data.len() > FLOOR_BYTES) else {
+        let Some(data) = found.data.take_if(|data| is_kept && data.len() > UNMETERED_BYTES) else {
             break (found, status, None);
         };
-        match Box::pin(gateway.read_values.admit(gateway, data, room)).await? {
-            Turn::ReadAgain(granted) => room = Some(granted),
-            Turn::Send(data, admitted) => {
+        match Box::pin(gateway.read_values.admit(gateway, data, reservation)).await? {
+            Admission::ReadAgain(granted) => reservation = Some(granted),
+            Admission::Send(data, admitted) => {
                 found.data = Some(data);
                 break (found, status, admitted);
             }
@@ -497,7 +498,7 @@ fn set_body(
     stat: &Stat,
 ) -> ResponseBuilder {
     match (representation, data) {
-        (Representation::Raw, Some(data)) if data.len() <= FLOOR_BYTES => response.body(raw_type, data),
+        (Representation::Raw, Some(data)) if data.len() <= UNMETERED_BYTES => response.body(raw_type, data),
         (Representation::Raw, Some(data)) => response.content(raw_type, Content::Whole(Message::shared(data))),
         (Representation::Raw, None) => {
             response.body(raw_type, Body::empty()).field((header::DATA_NULL, HeaderValue::from_static("true")))

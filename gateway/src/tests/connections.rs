@@ -271,8 +271,8 @@ async fn stalled_http_2_stream_is_reset_alone_in_a_shortage() {
         while flow.report().holders.is_empty() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
-        let _all = flow.open(None, drop).charge(Direction::Leaving, flow.size_bytes());
-        flow.open(None, drop).claim_transfer(500_000).await
+        let _all = flow.open(None, drop).charge(Direction::Outbound, flow.size_bytes());
+        flow.open(None, drop).reserve_transfer(500_000).await
     });
     let gateway = TestGateway::start(&znode_server_with(vec![b'x'; 500_000].into()), config).await;
     let mut connection = gateway.connect().await;

@@ -23,7 +23,7 @@ fn data() -> Bytes {
     (0..BYTES / 8).flat_map(|index| xxh3_64(&index.to_le_bytes()).to_le_bytes()).collect()
 }
 
-/// Other clients leave room for one large message in each direction, and the reserve.
+/// Other clients leave room for one large message in each direction, and the headroom.
 fn tight() -> Config {
     const SIZE_BYTES: usize = 16 * 1024 * 1024;
     let flow = Flow::with_size(SIZE_BYTES, Config::DEAD_AFTER);
@@ -68,14 +68,14 @@ async fn only_large_reads_wait_for_a_stalled_reader() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn multi_read_is_refused_if_it_gets_no_room_in_time() {
+async fn multi_read_is_refused_if_it_gets_no_memory_in_time() {
     let fake = FakeServer::with_replies(|_| {
         let found = v1::GetResponse { data: Some(data()), stat: Some(STAT), header: None };
         let results = vec![v1::MultiResult { result: Some(v1::multi_result::Result::Get(found)) }];
         Reply::MultiRead(v1::MultiReadResponse { results, header: None })
     });
     let config = tight();
-    let _room = config.flow.open(None, |_| {}).charge(Direction::Leaving, BYTES);
+    let _reservation = config.flow.open(None, |_| {}).charge(Direction::Outbound, BYTES);
     let multi = r#"{"operations":[{"op":"get","path":"/a"}]}"#;
     let refused = send(&router(fake.builder(), config), request("POST", "/v1/multi"), multi).await;
     assert_eq!(refused.status_and_code(), (429, "THROTTLED".to_owned()));
@@ -99,10 +99,10 @@ async fn thin_upload_waits_for_a_stalled_one_and_finishes() {
     let mut stalled = pin!(put(Body::from_stream(stream::pending::<Result<Bytes, Infallible>>())));
     assert!(timeout(SECOND, &mut stalled).await.is_err());
     assert_eq!(send(&gateway, znode("PUT"), "small").await.status, 200);
-    let pieces: Vec<_> = data().chunks(10_000).map(Bytes::copy_from_slice).collect();
-    let thin = stream::iter(pieces).then(async |piece| {
+    let chunks: Vec<_> = data().chunks(10_000).map(Bytes::copy_from_slice).collect();
+    let thin = stream::iter(chunks).then(async |chunk| {
         sleep(SECOND).await;
-        Ok::<_, Infallible>(piece)
+        Ok::<_, Infallible>(chunk)
     });
     let (stalled, thin) = tokio::join!(timeout(Config::DEAD_AFTER / 2, stalled), put(Body::from_stream(thin)));
     assert_eq!((stalled.unwrap().status.as_u16(), thin.status.as_u16()), (408, 200));
@@ -110,7 +110,7 @@ async fn thin_upload_waits_for_a_stalled_one_and_finishes() {
     assert!(matches!(fake.take_operations().pop(), Some(Operation::SetData(set)) if set.data == Some(data())));
 }
 
-/// Reads the events with these values, a piece each second. Returns the stream after the last of them.
+/// Reads the events with these values, a chunk each second. Returns the stream after the last of them.
 async fn read_events(config: Config, values: Vec<Bytes>) -> (FakeServer, Body) {
     let mut missing_bytes = values.iter().map(Bytes::len).sum::<usize>() / 3 * 4;
     let fake = FakeServer::with_watch_items(move |_| {
@@ -139,12 +139,12 @@ async fn thin_reader_keeps_its_source() {
 #[tokio::test(start_paused = true)]
 async fn small_events_do_not_add_up_to_one_that_waits() {
     let config = tight();
-    let _room = config.flow.open(None, drop).charge(Direction::Leaving, BYTES);
+    let _reservation = config.flow.open(None, drop).charge(Direction::Outbound, BYTES);
     let _stream = read_events(config, vec![data().slice(..8_000); 3]).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_the_first_reader_of_a_value_needs_room_for_it() {
+async fn only_the_first_reader_of_a_value_reserves_memory_for_it() {
     let fake = FakeServer::with_replies(|operation| {
         let Operation::Get(get) = operation else { unreachable!() };
         Reply::Get(v1::GetResponse { data: Some(get.path.repeat(BYTES / 2).into()), stat: Some(STAT), header: None })

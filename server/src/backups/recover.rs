@@ -10,7 +10,7 @@ use quorate_cli::{Failure, Printer, print_message, rfc3339};
 use quorate_runtime::durable::Fork;
 use quorate_server::config::set_aside_command;
 use quorate_storage::{Completeness, ReadOnlyLog, RealDisk, Replacement, Salt, SnapshotHeader, layout};
-use quorate_types::{ClusterId, FoundingId, Zxid};
+use quorate_types::{ClusterId, IncarnationId, Zxid};
 use serde::Serialize;
 
 use super::SnapshotDocument;
@@ -61,9 +61,9 @@ struct RecoveryDocument<'a> {
     data_dir: &'a str,
     /// Servers of the ensemble, according to the data.
     members: Vec<u8>,
-    /// Zxids can be compared only within one founding. Null for the data of older releases.
+    /// Zxids can be compared only within one incarnation. Null for the data of older releases.
     founding_id: Option<String>,
-    /// Tells the histories of disks without a founding id apart.
+    /// Tells the histories of disks without an incarnation id apart.
     timeline_id: Option<String>,
     /// The time of the last txn.
     written: String,
@@ -121,7 +121,7 @@ impl Recover {
         let mut document = RecoveryDocument {
             data_dir: &name,
             members: configs.servers().keys().map(|server| server.0).collect(),
-            founding_id: configs.founding_id().map(|id| id.to_string()),
+            founding_id: configs.incarnation_id().map(|id| id.to_string()),
             timeline_id: tree.timeline().map(|timeline| timeline.id.to_string()),
             written: rfc3339(tree.last_time_ms()),
             incomplete: log.meta().completeness != Completeness::Complete,
@@ -197,12 +197,12 @@ impl RecoveryDocument<'_> {
 
 fn write(fork: Fork, locked: Replacement<RealDisk>, dir: &Path) -> Result<(), Failure> {
     let cluster_id = ClusterId(random_u64()?);
-    let founding_id = FoundingId(random_u64()?);
+    let incarnation_id = IncarnationId(random_u64()?);
     let salt = Salt(random_u64()?);
     let progress = ProgressBar::with_draw_target(Some(0), ProgressDrawTarget::stderr());
     progress
         .set_style(ProgressStyle::with_template("writing {bytes}, {bytes_per_sec}").expect("the template is valid"));
-    let written = fork.write(locked, cluster_id, founding_id, salt, |bytes| progress.inc(bytes as u64));
+    let written = fork.write(locked, cluster_id, incarnation_id, salt, |bytes| progress.inc(bytes as u64));
     progress.finish_and_clear();
     written.map_err(|error| Failure::Other(format!("{}: {error}", dir.display())))
 }

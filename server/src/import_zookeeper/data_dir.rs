@@ -58,8 +58,8 @@ pub(super) fn write(
     bootstrap.finish(&written, promised).map_err(|error| failed(&error))?;
 
     // Also the seed of the replica's hash tables.
-    let incarnation = random_u64()?;
-    let config = |server, cluster| quorate_replica::Config::new(server, cluster, incarnation);
+    let boot_id = random_u64()?;
+    let config = |server, cluster| quorate_replica::Config::new(server, cluster, boot_id);
     let recovered = durable::recover(disk, &Options::default(), config, |_, _| {}).map_err(|error| failed(&error))?;
     let recovered = recovered.recovery.tree();
     match (recovered.applied(), recovered.digest()) == (zxid, digest) {

@@ -15,9 +15,9 @@ pub(super) fn explain(failure: Failure, data_dir: &Path) -> anyhow::Error {
         Failure::Overruled { recovered_at } => anyhow!("{failure}. {}", describe_writes(data_dir, recovered_at)),
         Failure::Contradicted(_)
         | Failure::OtherHistory { .. }
-        | Failure::OtherFounding
+        | Failure::OtherIncarnation
         | Failure::Superseded { .. } => failure.into(),
-        Failure::Unsound | Failure::Outvoted | Failure::UnknownTxn(_) | Failure::Driver => return failure.into(),
+        Failure::Corrupt | Failure::Outvoted | Failure::UnknownTxn(_) | Failure::Driver => return failure.into(),
     };
     let command = set_aside_command(data_dir);
     error.context(format!("to join without the data of this server, run {command} and start again"))

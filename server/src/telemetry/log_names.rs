@@ -25,6 +25,7 @@ const NAMES: &[(&str, &str)] = &[
     ("quorate_server::runtime::delivery_queue", "quorate_runtime::delivery_queue"),
     ("quorate_server::runtime::disk", "quorate_runtime::disk"),
     ("quorate_server::runtime::durable", "quorate_runtime::durable"),
+    ("quorate_server::runtime::durable::file_check", "quorate_runtime::durable::disk_scrubber"),
     ("quorate_server::runtime::durable::snapshot_work", "quorate_storage::snapshot::dir"),
     ("quorate_server::server::serving", "quorate_grpc::api"),
     ("quorate_server::takeover", "quorate_takeover"),
@@ -46,8 +47,8 @@ pub(super) fn parse_filter(setting: &str) -> Result<EnvFilter, ParseError> {
     EnvFilter::try_new(all.join(","))
 }
 
-/// Returns the directive for each module that it selects by a name in [`NAMES`]. A directive selects every name that begins with
-/// its own.
+/// Returns the directive for each module that it selects by a name in [`NAMES`]. A directive selects every name that
+/// begins with its own.
 fn translate(directive: &str) -> impl Iterator<Item = String> {
     let (name, rest) = split(directive);
     NAMES.iter().filter_map(move |(shown, module)| match name.strip_prefix(shown) {

@@ -38,7 +38,7 @@ pub(crate) enum Event {
     /// A snapshot has given a follower records that its log did not have.
     InstalledSnapshot,
     /// A server has removed records to borrow a later log.
-    TruncatedForLoan,
+    TruncatedForLogRecovery,
 }
 
 /// Number of txns and faults that the bounds still allow.
@@ -49,7 +49,7 @@ pub(crate) struct Budget {
     /// Each breaks one connection, or all connections of one leader.
     pub(crate) cuts: u8,
     pub(crate) wipes: u8,
-    pub(crate) loans: u8,
+    pub(crate) log_recoveries: u8,
 }
 
 impl Ensemble {

@@ -19,7 +19,7 @@ struct Mutation {
 }
 
 /// Neither txns nor faults.
-const NONE: Budget = Budget { txns: 0, crashes: 0, cuts: 0, wipes: 0, loans: 0 };
+const NONE: Budget = Budget { txns: 0, crashes: 0, cuts: 0, wipes: 0, log_recoveries: 0 };
 
 const MUTATIONS: [Mutation; 10] = [
     // One epoch has two prospective leaders. A server promises the epoch to one of them, loses the promise in a crash,
@@ -49,7 +49,7 @@ const MUTATIONS: [Mutation; 10] = [
         without: Rule::BorrowOnlyLaterLog,
         violates: DURABLE_COMMITS,
         steps: 7,
-        bounds: Bounds { epochs: 1, budget: Budget { cuts: 1, loans: 1, ..NONE } },
+        bounds: Bounds { epochs: 1, budget: Budget { cuts: 1, log_recoveries: 1, ..NONE } },
     },
     // The marker of a deposed leader stays in its log, before the marker of the new leader.
     Mutation {

@@ -30,8 +30,8 @@ pub(crate) fn all() -> Vec<Property<Zab>> {
         Property::sometimes("a log is truncated across epochs", |_, ensemble: &Ensemble| {
             ensemble.history.event == Some(Event::TruncatedAcrossEpochs)
         }),
-        Property::sometimes("a log is truncated for a loan", |_, ensemble: &Ensemble| {
-            ensemble.history.event == Some(Event::TruncatedForLoan)
+        Property::sometimes("a log is truncated for log recovery", |_, ensemble: &Ensemble| {
+            ensemble.history.event == Some(Event::TruncatedForLogRecovery)
         }),
         Property::sometimes("a snapshot is installed", |_, ensemble: &Ensemble| {
             ensemble.history.event == Some(Event::InstalledSnapshot)

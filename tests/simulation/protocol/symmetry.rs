@@ -104,7 +104,7 @@ fn hash_ignores_server_ids() {
         ensemble.hash(&mut hasher);
         hasher.finish()
     };
-    let budget = Budget { txns: 1, crashes: 1, cuts: 1, wipes: 1, loans: 0 };
+    let budget = Budget { txns: 1, crashes: 1, cuts: 1, wipes: 1, log_recoveries: 0 };
     let zab = Zab { rules: Rules::default(), bounds: Bounds { epochs: 2, budget } };
     let mut states = zab.init_states();
     for _ in 0..4 {

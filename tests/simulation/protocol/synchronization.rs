@@ -49,28 +49,35 @@ impl Ensemble {
         Some(self)
     }
 
-    /// A loan: without a quorum, a server makes its log a prefix of a later one, with `len` records. It has promised the
-    /// lender an epoch before, which is at least the lender's own promise.
+    /// Log recovery: without a quorum, a server makes its log a prefix of a later one, with `len` records. It has
+    /// promised the source an epoch before, which is at least the source's own promise.
     ///
-    /// This is one step: a loan that is interrupted equals a loan of fewer records.
-    pub(crate) fn borrow(mut self, server: ServerId, lender: ServerId, len: usize, rules: Rules) -> Option<Ensemble> {
-        let (own, lent) = (*self.server(server), *self.server(lender));
-        let is_later = lent.durable_log().last() > own.log.last() || !rules.enforces(Rule::BorrowOnlyLaterLog);
-        let log = lent.durable_log().truncated(len);
-        let are_intact = own.counts_in_quorums(rules) && lent.counts_in_quorums(rules);
-        if !is_later || !are_intact || log == own.log || log.len() != len || len < lent.log.common_prefix(&own.log) {
+    /// This is one step: a recovery that is interrupted equals one of fewer records.
+    pub(crate) fn recover_log(
+        mut self,
+        server: ServerId,
+        source: ServerId,
+        len: usize,
+        rules: Rules,
+    ) -> Option<Ensemble> {
+        let own = *self.server(server);
+        let later = *self.server(source);
+        let is_later = later.durable_log().last() > own.log.last() || !rules.enforces(Rule::BorrowOnlyLaterLog);
+        let log = later.durable_log().truncated(len);
+        let are_intact = own.counts_in_quorums(rules) && later.counts_in_quorums(rules);
+        if !is_later || !are_intact || log == own.log || log.len() != len || len < later.log.common_prefix(&own.log) {
             return None;
         }
-        self.budget.loans = self.budget.loans.checked_sub(1)?;
+        self.budget.log_recoveries = self.budget.log_recoveries.checked_sub(1)?;
         if !own.log.is_prefix_of(&log) {
-            self.history.event = Some(Event::TruncatedForLoan);
+            self.history.event = Some(Event::TruncatedForLogRecovery);
         }
-        let borrower = self.server_mut(server);
-        borrower.log = log;
-        if lent.promise.epoch > own.promise.epoch {
-            borrower.promise = lent.promise;
+        let target = self.server_mut(server);
+        target.log = log;
+        if later.promise.epoch > own.promise.epoch {
+            target.promise = later.promise;
         }
-        borrower.sync();
+        target.sync();
         Some(self)
     }
 

@@ -30,7 +30,7 @@ pub(crate) enum Action {
     Promise { server: ServerId, is_received: bool },
     PlanRecords(ServerId),
     PlanSnapshot { server: ServerId, len: usize },
-    Borrow { server: ServerId, lender: ServerId, len: usize },
+    RecoverLog { server: ServerId, source: ServerId, len: usize },
     Propose(ServerId),
     Append(ServerId),
     Sync(ServerId),
@@ -60,9 +60,11 @@ impl Model for Zab {
                     for is_received in [true, false] {
                         actions.extend(SERVERS.map(|leader| Action::Join { server, leader, is_received }));
                     }
-                    for lender in SERVERS.into_iter().filter(|_| ensemble.budget.loans > 0) {
-                        let lens = 0..=ensemble.server(lender).log.len();
-                        actions.extend(lens.map(|len| Action::Borrow { server, lender, len }));
+                    if ensemble.budget.log_recoveries > 0 {
+                        for source in SERVERS {
+                            let lens = 0..=ensemble.server(source).log.len();
+                            actions.extend(lens.map(|len| Action::RecoverLog { server, source, len }));
+                        }
                     }
                 }
                 Role::Following(_) => {
@@ -92,7 +94,7 @@ impl Model for Zab {
             Action::Promise { server, is_received } => next.promise(server, is_received, self.rules),
             Action::PlanRecords(server) => next.plan_records(server, self.rules),
             Action::PlanSnapshot { server, len } => next.plan_snapshot(server, len, self.rules),
-            Action::Borrow { server, lender, len } => next.borrow(server, lender, len, self.rules),
+            Action::RecoverLog { server, source, len } => next.recover_log(server, source, len, self.rules),
             Action::Propose(server) => next.propose(server, self.rules),
             Action::Append(server) => next.append(server, self.rules),
             Action::Sync(server) => next.sync(server, self.rules),

@@ -1,5 +1,5 @@
-//! `Api`: what the tasks of a server's APIs do between its clients and its scheduler. Like them, it gives the scheduler one
-//! batch of a connection at a time; later requests wait in the socket.
+//! `Api`: what the tasks of a server's APIs do between its clients and its scheduler. Like them, it gives the scheduler
+//! one batch of a connection at a time; later requests wait in the socket.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
@@ -40,7 +40,7 @@ impl Wake for DriverWaker {
 impl Api {
     pub(crate) fn open(&mut self, outbox: OutboxId, tenant: Option<TenantName>, order: Order, limits: OutboxLimits) {
         let queue = Arc::new(DeliveryQueue::new(outbox, limits));
-        // The pool has a simulation of its own. Here, claims only wait for their clients.
+        // The pool has a simulation of its own. Here, reservations only wait for their clients.
         let driver = Arc::new(DriverWaker(Arc::clone(&self.woken), outbox));
         queue.bind(&Flow::default(), None, driver.into());
         tenant.into_iter().for_each(|tenant| queue.enter_tenant(tenant));

@@ -170,9 +170,9 @@ fn stray_in_each_order(seed: u64) -> World {
     start_with_stray(seed, |_, _| ())
 }
 
-/// The same, with a disk of a release that has no founding ids.
+/// The same, with a disk of a release that has no incarnation ids.
 fn stray_without_id(seed: u64) -> World {
-    start_with_stray(seed, World::drop_founding_id)
+    start_with_stray(seed, World::drop_incarnation_id)
 }
 
 fn start_with_stray(seed: u64, change_disk: fn(&mut World, Id)) -> World {
@@ -196,12 +196,12 @@ fn start_with_stray(seed: u64, change_disk: fn(&mut World, Id)) -> World {
     world
 }
 
-/// A member returns from a release without founding ids. It is welcome, even if it has missed a restore meanwhile.
+/// A member returns from a release without incarnation ids. It is welcome, even if it has missed a restore meanwhile.
 fn member_without_id(seed: u64) -> World {
     let mut world = World::with_key(seed, 3, |_| ());
     let member = world.after_leader(1);
     world.crash(member);
-    world.drop_founding_id(member);
+    world.drop_incarnation_id(member);
     if seed % 2 == 1 {
         world.swarm.restores.every_ms = 500;
         world.schedule_restore();
@@ -435,7 +435,7 @@ fn failing_majority(seed: u64) -> World {
     let failing: Vec<Id> = (0..3).filter(|place| *place != seed % 4).map(|place| world.after_leader(place)).collect();
     failing.iter().for_each(|id| world.flip_key(*id, false));
     world.expect_no_election(World::expect_no_repair);
-    assert!(failing.iter().all(|id| world.status_of(*id).is_unsound), "AlarmTruth: a failed check is not reported");
+    assert!(failing.iter().all(|id| world.status_of(*id).is_corrupt), "AlarmTruth: a failed check is not reported");
     // Polls that reach no other server refute nothing.
     failing.iter().for_each(|id| world.isolate(*id));
     world.advance_by(6 * FOUND_MS * 1000);
@@ -469,7 +469,7 @@ fn futile_repair(seed: u64) -> World {
     world.expect_repair(wrong, FOUND_MS);
     world.flip_key(wrong, false);
     world.expect_no_repair();
-    assert!(world.status_of(wrong).is_unsound, "AlarmTruth: a failed check is not reported");
+    assert!(world.status_of(wrong).is_corrupt, "AlarmTruth: a failed check is not reported");
     world.crash(wrong);
     world
 }
@@ -494,9 +494,9 @@ fn flip_with_damaged_files(seed: u64) -> World {
         return world;
     }
     world.expect_no_repair();
-    assert!(world.status_of(id).is_unsound, "AlarmTruth: a failed check is not reported");
+    assert!(world.status_of(id).is_corrupt, "AlarmTruth: a failed check is not reported");
     world.flip_key(id, false);
-    world.wait_for("a sound reading", FOUND_MS, |world| !world.status_of(id).is_unsound);
+    world.wait_for("a sound reading", FOUND_MS, |world| !world.status_of(id).is_corrupt);
     world.server(id).flipped = None;
     assert!(world.take_snapshot(id));
     world

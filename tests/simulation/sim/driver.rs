@@ -201,7 +201,7 @@ impl World {
         self.print(|| format!("{} halts with {halted:?}", id.server_id()));
         let is_in_digest = self.servers[id.0].flipped.as_ref().map(|flipped| flipped.is_in_digest);
         match halted {
-            Halted::Unsound if is_in_digest == Some(false) => self.repair_from_files(id),
+            Halted::Corrupt if is_in_digest == Some(false) => self.repair_from_files(id),
             Halted::Outvoted if is_in_digest == Some(true) => self.repair_from_others(id),
             Halted::Agreement(halt) if self.is_stray(id) => self.on_stray_halted(id, halt),
             _ => panic!("Divergence: {} halts with {halted:?}", id.server_id()),

@@ -51,7 +51,7 @@ pub(crate) enum Fault {
     Damage,
     /// A bit of a value flips in memory.
     Flip,
-    /// The server gets a disk from another founding.
+    /// The server gets a disk from another incarnation.
     Stray,
     /// An operator runs `quorate recover` for the server.
     Recover,

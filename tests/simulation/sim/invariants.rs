@@ -92,7 +92,7 @@ pub(crate) struct Checker {
     pub(crate) lifetimes: Lifetimes,
     /// Whether the content of txns is checked, which is possible only for those of the usual clients.
     pub(crate) checks_txns: bool,
-    /// Ends when the servers go on with another founding. The usual clients then find no server, and `recoveries`
+    /// Ends when the servers go on with another incarnation. The usual clients then find no server, and `recoveries`
     /// checks the writes of its own.
     pub(crate) knows_history: bool,
 }
@@ -120,8 +120,8 @@ impl Checker {
     /// A server has finished a turn, which submitted these disk operations.
     pub(crate) fn on_turn(&mut self, id: Id, status: &Status, disk: &[DiskOp], now_us: u64) {
         self.history.on_turn(id, status);
-        // Records that a turn has applied before it truncated or replaced the log are checked before that operation. The
-        // turn may also have applied records that it logged after a truncation.
+        // Records that a turn has applied before it truncated or replaced the log are checked before that operation.
+        // The turn may also have applied records that it logged after a truncation.
         let removes = |op: &DiskOp| matches!(op, DiskOp::Truncate { .. } | DiskOp::Install { .. });
         let (before, after) = disk.split_at(disk.iter().position(removes).unwrap_or(disk.len()));
         before.iter().for_each(|op| self.on_submit(id, op, now_us));

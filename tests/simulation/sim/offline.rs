@@ -4,7 +4,7 @@ use quorate_runtime::durable::{Fork, Recovered, assignment_marker};
 use quorate_storage::sim::Crash;
 use quorate_storage::{Completeness, ReadOnlyLog, Replacement, Salt, SnapshotFooter, SnapshotHeader, Storage};
 use quorate_tree::{CHUNK_BYTES_MAX, SnapshotDecoder, SnapshotEncoder, Tree};
-use quorate_types::{ClusterId, FoundingId, FrameKind, Txn, Zxid};
+use quorate_types::{ClusterId, FrameKind, IncarnationId, Txn, Zxid};
 use quorate_zab::{Configs, Lineage};
 
 use super::server::Id;
@@ -20,7 +20,7 @@ impl World {
         let last = fork.position.zxid;
         let [cluster, founding, salt] = [(); 3].map(|()| self.rngs.faults.next_u64());
         let locked = Replacement::lock(disk.clone()).unwrap();
-        fork.write(locked, ClusterId(cluster), FoundingId(founding), Salt(salt), |_| ()).unwrap();
+        fork.write(locked, ClusterId(cluster), IncarnationId(founding), Salt(salt), |_| ()).unwrap();
         let marker = assignment_marker(id.server_id());
         Storage::reassign(disk.clone(), &self.disk_options(), CLUSTER, id.server_id(), &marker).unwrap();
         self.make_stray(id, disk, Stray::recovered(last));
@@ -48,8 +48,8 @@ impl World {
         }
     }
 
-    /// Leaves the disk as a release without founding ids would, after a snapshot of its whole log.
-    pub(crate) fn drop_founding_id(&mut self, id: Id) {
+    /// Leaves the disk as a release without incarnation ids would, after a snapshot of its whole log.
+    pub(crate) fn drop_incarnation_id(&mut self, id: Id) {
         let (Fork { mut tree, position, epochs, promised, .. }, configs) = self.read_newest_state(id);
         let config = configs.with_lineage(Lineage::default()).encode();
         let locked = Replacement::lock(self.servers[id.0].disk.clone()).unwrap();

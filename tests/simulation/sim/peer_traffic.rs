@@ -193,7 +193,7 @@ impl World {
         let reported_touches = self.checker.sessions.reported_touches(id);
         let is_established = |epoch| self.checker.history.last().epoch() >= epoch;
         if matches!(message, Message::Handoff { epoch, .. } if !is_established(epoch)) {
-            self.count("handoffs for a loan");
+            self.count("handoffs for log recovery");
         }
         let (latency_us, transmission_us) = (self.latency_us(id, to), self.transmission_us(wire_bytes(&message)));
         let bytes = record_bytes(&message);

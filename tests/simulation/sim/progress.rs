@@ -1,5 +1,5 @@
-//! Progress, NoElection: healthy servers that can reach each other keep serving. Each seed has one lasting condition of the
-//! network and no other fault, so that the bounds can be those of the manual.
+//! Progress, NoElection: healthy servers that can reach each other keep serving. Each seed has one lasting condition of
+//! the network and no other fault, so that the bounds can be those of the manual.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -110,7 +110,7 @@ fn hole_at_leader(seed: u64, rng: &mut Rng) -> World {
     let mut world = World::serving(seed, [3, 5][rng.below(2) as usize], |swarm| {
         swarm.clients.value_bytes = 5_000;
         // Without it, the followers wait no longer than their leader does, and connect again in time.
-        swarm.timing.patience_ms *= rng.below(2);
+        swarm.timing.timeout_extension_ms_max *= rng.below(2);
     });
     let leader = world.leader().expect("the ensemble has formed");
     world.network.holes.insert(leader);
@@ -241,14 +241,15 @@ pub(super) fn failure(seed: u64) -> Option<String> {
 fn servers_that_reach_each_other_keep_serving() {
     let seeds = number_from_env("QUORATE_PROGRESS_SEEDS").unwrap_or(SEEDS * report::scale() as u64);
     let seeds = number_from_env("QUORATE_PROGRESS_SEED").map_or(0..seeds, |seed| seed..seed + 1);
-    let (mut failed, mut loans) = (Vec::new(), 0);
+    let mut failed = Vec::new();
+    let mut log_recoveries = 0;
     for seed in seeds.clone() {
         match catch_unwind(AssertUnwindSafe(|| run(seed))) {
-            Ok(world) => loans += world.count_of("handoffs for a loan").min(1),
+            Ok(world) => log_recoveries += world.count_of("handoffs for log recovery").min(1),
             Err(panic) => failed.push(format!("QUORATE_PROGRESS_SEED={seed}: {}", failure_summary(&*panic))),
         }
     }
     assert!(failed.is_empty(), "failed seeds:\n{}", failed.join("\n"));
-    report::note(&format!("progress: seeds {seeds:?}, {loans} of them with a loan of a log"));
-    assert!(seeds.count() < 2 * SEEDS as usize || loans > 0, "no seed has needed a loan");
+    report::note(&format!("progress: seeds {seeds:?}, {log_recoveries} of them with a log recovery"));
+    assert!(seeds.count() < 2 * SEEDS as usize || log_recoveries > 0, "no seed has needed a log recovery");
 }

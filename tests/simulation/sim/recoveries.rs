@@ -93,12 +93,12 @@ impl Trial {
         }
     }
 
-    fn drop_founding_ids(&mut self) {
+    fn drop_incarnation_ids(&mut self) {
         self.world.clients_paused = true;
         self.world.wait_for("a common state", LIMIT_MS, World::has_converged);
         self.crash_all();
         for id in self.world.ids() {
-            self.world.drop_founding_id(id);
+            self.world.drop_incarnation_id(id);
         }
     }
 
@@ -242,7 +242,7 @@ fn all_start_together(seed: u64) {
 
 fn old_members_without_id(seed: u64) {
     let mut trial = Trial::new(seed, 3);
-    trial.drop_founding_ids();
+    trial.drop_incarnation_ids();
     trial.recover_and_write();
     trial.expect_deferral(Trial::start_old_members);
     trial.keep_recovered_data();
@@ -312,7 +312,7 @@ fn mistake_and_restarts(seed: u64) {
 /// The majority needs an id to record its decision, although the recovered server never connects.
 fn mistake_without_id(seed: u64) {
     let mut trial = Trial::new(seed, 3);
-    trial.drop_founding_ids();
+    trial.drop_incarnation_ids();
     trial.world.checker.knows_history = false;
     trial.start_old_members();
     trial.recover_by_mistake();
@@ -329,7 +329,7 @@ fn mistake_without_id(seed: u64) {
 /// A history gets no id while a member is down. Its members then remind each other while they restart in turn.
 fn mistake_while_no_id_is_possible(seed: u64) {
     let mut trial = Trial::new(seed, 5);
-    trial.drop_founding_ids();
+    trial.drop_incarnation_ids();
     trial.world.checker.knows_history = false;
     trial.old.pop();
     trial.start_old_members();

@@ -1,5 +1,6 @@
-//! `Stray`: a server whose disk is left over from another founding under the same name. The disk comes from a simulated
-//! ensemble of its own. After a recovery, the servers of the side that the checks do not follow are stray, too.
+//! `Stray`: a server whose disk is left over from another incarnation under the same name. The disk comes from a
+//! simulated ensemble of its own. After a recovery, the servers of the side that the checks do not follow are stray,
+//! too.
 //!
 //! StrayApart: such a server keeps its history, and neither leads nor follows. The checks of the ensemble's history do
 //! not know it, so they fail if it counts in a quorum, or if another server takes a record from it.
@@ -134,7 +135,7 @@ impl World {
     pub(crate) fn on_stray_halted(&mut self, id: Id, halt: Halt) {
         let origin = self.servers[id.0].stray.as_ref().expect("the server is stray").origin;
         self.count(match (origin, halt) {
-            (Origin::Leftover { .. }, Halt::OtherFounding | Halt::OtherHistory { .. }) => "strays halted",
+            (Origin::Leftover { .. }, Halt::OtherIncarnation | Halt::OtherHistory { .. }) => "strays halted",
             (Origin::Recovered, Halt::Overruled { .. }) => "recoveries overruled",
             (Origin::OldMember, Halt::Superseded { .. }) => "old members halted",
             _ => panic!("Divergence: {origin:?} {id:?} halts with {halt:?}"),

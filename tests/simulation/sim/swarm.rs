@@ -40,7 +40,8 @@ pub(crate) struct Swarm {
     pub(crate) partial_turns: Ppm,
     /// The time that a turn takes for each of its inputs and effects.
     pub(crate) work_us: u64,
-    /// If set, the budget of a turn for writes is so small that txns and forwarded requests often wait for a later turn.
+    /// If set, the budget of a turn for writes is so small that txns and forwarded requests often wait for a later
+    /// turn.
     pub(crate) write_budget_bytes: Option<usize>,
     pub(crate) administration: AdministrationSwarm,
     pub(crate) client_links: ClientLinkSwarm,
@@ -64,7 +65,7 @@ pub(crate) struct Swarm {
     pub(crate) follows_zookeeper: bool,
     /// The pause between two checks of a server's memory, and of its files.
     pub(crate) check_pause_ms: u64,
-    /// Unless it is 0, servers have different hash seeds, and so choose different ids for a founding.
+    /// Unless it is 0, servers have different hash seeds, and so choose different ids for an incarnation.
     pub(crate) hash_salt: u64,
     pub(crate) flip_every_ms: u64,
     /// Bits flip before their values are hashed.

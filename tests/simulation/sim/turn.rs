@@ -1,5 +1,5 @@
-//! The turns of a simulated server. The server's own scheduler decides what they do, and when they are due. A turn takes
-//! time for each of its inputs and effects, in which the server does nothing else.
+//! The turns of a simulated server. The server's own scheduler decides what they do, and when they are due. A turn
+//! takes time for each of its inputs and effects, in which the server does nothing else.
 
 use std::collections::BTreeSet;
 
@@ -166,8 +166,8 @@ impl World {
             let share_bytes = [200, 2_000, usize::MAX, usize::MAX][(now.monotonic_ms / 500 % 4) as usize];
             let spare = SpareMemory { share_bytes, may_add_watches: true };
             replica.step(Input::Control(Control::SpareMemory(spare)), now);
-            let room_bytes = [0, 500, usize::MAX][(now.monotonic_ms / 300 % 3) as usize];
-            replica.step(Input::Control(Control::SpareRoom(room_bytes)), now);
+            let spare_bytes = [0, 500, usize::MAX][(now.monotonic_ms / 300 % 3) as usize];
+            replica.step(Input::Control(Control::SpareBytes(spare_bytes)), now);
         }
         let has_ticked = scheduler.step(&mut drained, replica, &mut host, now) > Ticked::No;
         let Surroundings { requests, transfers_ended, installs_snapshot, readers, .. } = host;

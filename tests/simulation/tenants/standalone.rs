@@ -36,7 +36,7 @@ impl StandaloneServer {
     pub(super) fn settle(&mut self) {
         loop {
             match self.unsynced.take() {
-                Some(token) => self.step(Input::Disk(DiskInput::Synced { incarnation: INCARNATION, token })),
+                Some(token) => self.step(Input::Disk(DiskInput::Synced { boot_id: INCARNATION, token })),
                 None if self.replica.workload().has_work() => self.flush(),
                 None => return,
             }

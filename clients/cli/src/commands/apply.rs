@@ -4,13 +4,13 @@ mod archive;
 mod directory;
 mod exclusions;
 mod git_settings;
-mod guard;
 pub(super) mod output;
 mod patterns;
 pub(super) mod plan;
 pub(super) mod present;
 mod shell_paths;
 pub(super) mod transaction;
+mod version_check;
 mod wanted;
 
 use std::path::PathBuf;
@@ -19,10 +19,10 @@ use clap::Args;
 use quorate_client::{Client, Error, Reason};
 use serde_json::json;
 
-use self::guard::{Guard, Noise};
 use self::plan::{Change, Plan};
 use self::present::Present;
 use self::transaction::{Outcome, Writer};
+use self::version_check::{HotZnodes, VersionCheck};
 use self::wanted::Wanted;
 use super::export_document::ImportedZnode;
 use super::import::destination::Destination;
@@ -43,7 +43,8 @@ Only what differs is written, in one transaction. It fails if someone changes
 one of those znodes meanwhile. Existing znodes keep their ACLs. The file
 config/db/host is /app/db/host, and config/db/%data has the data of /app/db.";
 
-/// Of simultaneous runs, at least one succeeds with each attempt.
+/// How often a run starts over after a conflict before it fails. In each round of simultaneous runs, at least one
+/// commits, so this many runs can start at once and all finish.
 const ATTEMPTS_MAX: usize = 20;
 
 /// Exit code of a dry run that has found a difference. No failure has it.
@@ -54,8 +55,8 @@ pub struct Apply {
     /// Directory, tar archive of one, or file of `quorate export`; `-` is standard input
     source: PathBuf,
 
-    /// Znode that stands for the source; created if missing [default for an export: its own top]
-    #[arg(long, value_name = "PATH", value_parser = parse_top)]
+    /// Znode that stands for the source; created if missing [default for an export: its own root]
+    #[arg(long, value_name = "PATH", value_parser = parse_root)]
     to: Option<String>,
 
     /// Neither write nor prune what matches this pattern, written as in .gitignore; can be repeated
@@ -98,7 +99,7 @@ impl Apply {
 
     pub(crate) async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
         let mut wanted = Wanted::read(client, &self).await?;
-        let mut present = Present::read(client, &wanted.top).await?;
+        let mut present = Present::read(client, &wanted.root).await?;
         let destination = Destination::read(client, &wanted.nodes, present.znodes.is_empty()).await?;
         match self.inherit_acl {
             true => destination.inherit(&mut wanted.nodes)?,
@@ -111,12 +112,14 @@ impl Apply {
         }
 
         // A closed output must not hide a failure or a difference, so its error comes last.
-        let (mut made, mut printed, mut noise) = (0, Ok(()), Noise::default());
+        let mut printed = Ok(());
+        let mut made = 0;
+        let mut hot_znodes = HotZnodes::default();
         for _ in 0..ATTEMPTS_MAX {
             let checked = wanted.nodes.iter().try_for_each(|node| plan::check_place(node, &present));
             checked.map_err(|failure| after(made, failure))?;
             let plan = Plan::new(&wanted, &present, self.prune);
-            let written = self.write(client, &plan, &present, &destination, &noise).await;
+            let written = self.write(client, &plan, &present, &destination, &hot_znodes).await;
             if self.dry_run {
                 output::warn_of_exposure(&plan, &present, true);
                 printed = self.print(&plan, &wanted, written.is_ok(), printer);
@@ -128,28 +131,31 @@ impl Apply {
                     Err(failure) => return Err(failure),
                     Ok(_) => {}
                 }
-                let message = Some(format!("{} differs from {}", wanted.top, self.source.display()));
+                let message = Some(format!("{} differs from {}", wanted.root, self.source.display()));
                 let is_drift = self.exit_code && !plan.changes.is_empty();
                 return if is_drift { Err(Failure::Ended { code: EXIT_DRIFT, message }) } else { printed };
             }
             let outcome = written.map_err(|failure| after(made, failure))?;
-            if outcome != Outcome::Overtaken {
+            if outcome != Outcome::Conflict {
                 printed = printed.and(self.report(client, &plan, &wanted, &present, made > 0, printer).await);
                 made += plan.changes.len() as u64;
             }
-            // Only one run can create the top.
-            if outcome == Outcome::Done || present.znodes.is_empty() && outcome != Outcome::Overtaken {
+            // A run that has created the root of the subtree cannot have missed another one, whose create would have
+            // failed.
+            let has_created_root = present.znodes.is_empty() && outcome != Outcome::Conflict;
+            if outcome == Outcome::Done || has_created_root {
                 return printed;
             }
-            // A guard cannot see every write, so the run that commits last looks at the result.
-            let now = Present::read(client, &wanted.top).await.map_err(|error| Failure::Apply { made, error })?;
+            // The version check cannot see every write. So each run reads its result, and writes again if the subtree
+            // differed from the source even at its own commit. Later changes by others are left alone.
+            let now = Present::read(client, &wanted.root).await.map_err(|error| Failure::Apply { made, error })?;
             let next = Plan::new(&wanted, &now, self.prune);
             if let Outcome::Committed(zxid) = outcome
                 && !next.changes.iter().any(|it| it.was_due_at(zxid, &present, &now))
             {
                 return printed;
             }
-            noise.record(&wanted, [&plan, &next], [&present, &now]);
+            hot_znodes.record(&wanted, [&plan, &next], [&present, &now]);
             present = now;
         }
         Err(Failure::Apply { made, error: Error::new(Reason::BadVersion, "others keep changing the subtree") })
@@ -161,14 +167,16 @@ impl Apply {
         plan: &Plan<'_>,
         present: &Present,
         destination: &Destination<'_>,
-        noise: &Noise,
+        hot_znodes: &HotZnodes,
     ) -> Result<Outcome, Failure> {
-        let guard = match self.dry_run {
-            true => Guard::default(),
-            false => Guard::new(client, plan, present, noise).await?,
+        let version_check = if self.dry_run {
+            VersionCheck::default()
+        } else {
+            VersionCheck::new(client, plan, present, hot_znodes).await?
         };
         let inherited_bytes = plan.inherited_bytes(present);
-        let writer = Writer { client, is_rehearsal: self.dry_run, inherited_bytes, guard: Some(&guard) };
+        let writer =
+            Writer { client, is_rehearsal: self.dry_run, inherited_bytes, version_check: Some(&version_check) };
         writer.write(&plan.changes, destination, self.allow_steps).await
     }
 
@@ -223,10 +231,10 @@ fn after(earlier: u64, failure: Failure) -> Failure {
     }
 }
 
-/// An empty path is usually an unset variable, and must not stand for the root.
-pub(super) fn parse_top(text: &str) -> Result<String, &'static str> {
-    let top = text.strip_suffix('/').filter(|top| top.len() > 1).unwrap_or(text);
-    top.starts_with('/').then(|| top.to_owned()).ok_or("a path begins with `/`")
+/// An empty path is usually an unset variable, and must not stand for `/`.
+pub(super) fn parse_root(text: &str) -> Result<String, &'static str> {
+    let root = text.strip_suffix('/').filter(|root| root.len() > 1).unwrap_or(text);
+    root.starts_with('/').then(|| root.to_owned()).ok_or("a path begins with `/`")
 }
 
 fn plain_znode(path: String) -> ImportedZnode {

@@ -38,7 +38,7 @@ const RESERVED: &str = "/zookeeper";
 /// The arguments of `export`.
 #[derive(Args, Debug)]
 pub struct Export {
-    /// Top znode of the subtree
+    /// Root of the subtree
     #[arg(default_value = "/")]
     path: String,
 

@@ -58,7 +58,7 @@ pub struct SetQuota {
     #[arg(short = 'B', long, value_name = "BYTES", allow_negative_numbers = true, value_parser = limit_parser())]
     hard_bytes: Option<i64>,
 
-    /// Top znode of the subtree
+    /// Root of the subtree
     path: String,
 }
 

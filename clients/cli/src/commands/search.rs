@@ -24,7 +24,7 @@ pub struct Search {
     /// Text to find
     text: String,
 
-    /// Top znode of the subtree
+    /// Root of the subtree
     #[arg(default_value = "/")]
     path: String,
 

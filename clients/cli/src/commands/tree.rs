@@ -24,7 +24,7 @@ const DATA_CHARS_MAX: usize = 60;
 
 #[derive(Args, Debug)]
 pub struct Tree {
-    /// Top znode of the subtree
+    /// Root of the subtree
     #[arg(default_value = "/")]
     path: String,
 

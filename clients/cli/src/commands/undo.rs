@@ -16,7 +16,7 @@ use self::transactions::Transactions;
 use super::apply::plan::{Change, Plan};
 use super::apply::present::Present;
 use super::apply::transaction::Writer;
-use super::apply::{output, parse_top};
+use super::apply::{output, parse_root};
 use super::import::destination::Destination;
 use crate::acl_rewrite::print_list;
 use crate::confirm::ask_to_confirm;
@@ -46,8 +46,8 @@ const FIRST_ZXID: u64 = 1 << 32;
 /// The arguments of `undo`.
 #[derive(Args, Debug)]
 pub struct Undo {
-    /// Top znode of the subtree, which may have been deleted
-    #[arg(value_parser = parse_top)]
+    /// Root of the subtree, which may have been deleted
+    #[arg(value_parser = parse_root)]
     path: String,
 
     #[command(flatten)]
@@ -142,7 +142,8 @@ impl Undo {
         acls::check_privacy(&plan, &earlier, present)?;
         let are_new = true;
         let destination = Destination::read(client, &created, are_new).await?;
-        let writer = Writer { client, is_rehearsal: true, inherited_bytes: plan.inherited_bytes(present), guard: None };
+        let writer =
+            Writer { client, is_rehearsal: true, inherited_bytes: plan.inherited_bytes(present), version_check: None };
         let rehearsed = writer.write(&plan.changes, &destination, self.allow_steps).await;
 
         // A closed output counts as a success, so its error must not come before the writing.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use quorate_proto::rpc::transport::Transport;
 
 use super::Builder;
-use crate::connection::intake::Intake;
+use crate::connection::receive_limiter::ReceiveLimiter;
 
 #[doc(hidden)]
 impl Builder {
@@ -17,11 +17,11 @@ impl Builder {
         self
     }
 
-    /// Lets `intake` limit the memory of what arrives over the network. The servers learn that this client reads a
-    /// stream at the pace of its own caller, and watches get a narrow window.
+    /// Lets `receive_limiter` limit the memory of what arrives over the network. The servers learn that this client
+    /// reads a stream at the pace of its own caller, and watches get a narrow window.
     #[must_use]
-    pub fn intake(mut self, intake: Arc<dyn Intake>) -> Builder {
-        self.intake = Some(intake);
+    pub fn receive_limiter(mut self, receive_limiter: Arc<dyn ReceiveLimiter>) -> Builder {
+        self.receive_limiter = Some(receive_limiter);
         self
     }
 

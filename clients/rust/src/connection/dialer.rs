@@ -15,8 +15,8 @@ use tonic::transport::{Channel, Endpoint};
 use super::address::{is_exposed, parse_address};
 use super::connector::{Connector, Io};
 use super::handshake_probe::HandshakeProbe;
-use super::intake::Intake;
 use super::race::Race;
+use super::receive_limiter::ReceiveLimiter;
 use super::transfer_monitor::{TransferMonitor, TransferProgress};
 use crate::connection::standard_services;
 use crate::connection::tls::{self, Tls};
@@ -61,7 +61,7 @@ pub(crate) struct Dialer {
     connector: Connector,
     /// Takes the place of all connections.
     pub(super) in_process: Option<Arc<dyn Transport>>,
-    pub(super) intake: Option<Arc<dyn Intake>>,
+    pub(super) receive_limiter: Option<Arc<dyn ReceiveLimiter>>,
     is_for_watches: bool,
     /// Settings of encrypted connections. If set, addresses without a scheme use TLS.
     tls: Option<Tls>,
@@ -82,7 +82,7 @@ impl Dialer {
             is_in_order: false,
             connector,
             in_process: None,
-            intake: None,
+            receive_limiter: None,
             is_for_watches: false,
             tls,
             needs_token_support: false,
@@ -97,8 +97,8 @@ impl Dialer {
         Dialer { in_process, ..self }
     }
 
-    pub(crate) fn with_intake(self, intake: Option<Arc<dyn Intake>>) -> Dialer {
-        Dialer { intake, ..self }
+    pub(crate) fn with_receive_limiter(self, receive_limiter: Option<Arc<dyn ReceiveLimiter>>) -> Dialer {
+        Dialer { receive_limiter, ..self }
     }
 
     pub(crate) fn for_watches(&self) -> Dialer {
@@ -178,8 +178,9 @@ impl Dialer {
             let io = once.lock().take();
             async move { io.map(TokioIo::new).ok_or_else(|| io::Error::from(io::ErrorKind::NotConnected)) }
         });
-        let is_narrow = self.is_for_watches && self.intake.is_some();
-        // The stream has its TLS already. If another crate enables tonic's own, that would claim an endpoint with https.
+        let is_narrow = self.is_for_watches && self.receive_limiter.is_some();
+        // The stream has its TLS already. If another crate enables tonic's own, that would claim an endpoint with
+        // https.
         let endpoint = Endpoint::from_shared(format!("http://{host_and_port}"))?
             .origin(format!("{scheme}://{host_and_port}").parse()?)
             .user_agent(concat!("quorate-rust/", env!("CARGO_PKG_VERSION")))?

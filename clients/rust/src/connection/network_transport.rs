@@ -22,7 +22,7 @@ use tonic::transport::Channel;
 use tonic::{Code, Status};
 use tower::ServiceExt as _;
 
-use super::intake::{Intake, SHARED_BYTES_MIN, UNADMITTED_BYTES_MAX};
+use super::receive_limiter::{ReceiveLimiter, SHARED_BYTES_MIN, UNADMITTED_BYTES_MAX};
 use super::response_check::ResponseCheck;
 use super::standard_services;
 
@@ -34,7 +34,7 @@ const MESSAGE_BYTES_MAX: usize = 64 * 1024 * 1024;
 pub(super) struct NetworkTransport {
     pub(super) channel: Channel,
     pub(super) response_check: ResponseCheck,
-    pub(super) intake: Option<Arc<dyn Intake>>,
+    pub(super) receive_limiter: Option<Arc<dyn ReceiveLimiter>>,
 }
 
 impl NetworkTransport {
@@ -47,7 +47,7 @@ impl NetworkTransport {
             headers.insert("grpc-timeout", text);
         }
         headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
-        if self.intake.is_some() {
+        if self.receive_limiter.is_some() {
             // So a server that evicts one client of the gateway does not close the connection of all.
             headers.insert("quorate-relayed", HeaderValue::from_static("1"));
         }
@@ -67,12 +67,12 @@ impl Transport for NetworkTransport {
     fn call(&self, call: Call) -> Outcome<Box<dyn Responses>> {
         let method = call.method;
         let response_check = self.response_check.clone();
-        let intake = self.intake.clone();
+        let receive_limiter = self.receive_limiter.clone();
         let responding = self.channel.clone().oneshot(self.http_request(call));
         Box::pin(responding.map(move |response| {
             let response = response.map_err(|error| Status::from_error(error.into()))?;
             let messages = messages_of(response_check.convert(response))?;
-            Ok(Box::new(NetworkResponses { method, messages, intake, admission: None }) as Box<dyn Responses>)
+            Ok(Box::new(NetworkResponses { method, messages, receive_limiter, admission: None }) as Box<dyn Responses>)
         }))
     }
 
@@ -101,7 +101,7 @@ fn messages_of(response: http::Response<Body>) -> Result<Messages<Body>, Status>
 struct NetworkResponses {
     method: Method,
     messages: Messages<Body>,
-    intake: Option<Arc<dyn Intake>>,
+    receive_limiter: Option<Arc<dyn ReceiveLimiter>>,
     /// Of the next message.
     admission: Option<MaybeDone<BoxFuture<'static, Box<dyn Send + Sync>>>>,
 }
@@ -111,11 +111,11 @@ impl NetworkResponses {
         let Some(length) = ready!(self.messages.poll_length(context))? else { return Poll::Ready(Ok(None)) };
         // A Channel answers many callers, so its large messages must not hold up the ones behind them.
         let may_wait = self.method != Method::Session(SessionMethod::Channel);
-        if let Some(intake) = &self.intake
+        if let Some(receive_limiter) = &self.receive_limiter
             && may_wait
             && length > UNADMITTED_BYTES_MAX
         {
-            let admission = self.admission.get_or_insert_with(|| maybe_done(intake.admit(length)));
+            let admission = self.admission.get_or_insert_with(|| maybe_done(receive_limiter.admit(length)));
             ready!(Pin::new(admission).poll(context));
         }
         self.messages.poll_next(context)
@@ -125,10 +125,10 @@ impl NetworkResponses {
         let may_have_large_value = encoded.len() >= SHARED_BYTES_MIN;
         let malformed = |error| Status::internal(format!("cannot decode the server's response: {error}"));
         let mut response = Response::decode(self.method, encoded).map_err(malformed)?;
-        if let Some(intake) = &self.intake
+        if let Some(receive_limiter) = &self.receive_limiter
             && may_have_large_value
         {
-            intake.take_values(&mut response);
+            receive_limiter.take_values(&mut response);
         }
         Ok(response)
     }

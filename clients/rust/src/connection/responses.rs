@@ -18,7 +18,7 @@ impl<R: ResponseMessage> Responses<R> {
         Responses { responses, message_type: PhantomData }
     }
 
-    /// What has arrived of the next message; `None` while a gateway's intake lets it wait.
+    /// What has arrived of the next message; `None` while a gateway's `ReceiveLimiter` lets it wait.
     pub(crate) fn progress(&self) -> Option<usize> {
         self.responses.progress()
     }

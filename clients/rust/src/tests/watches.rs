@@ -8,7 +8,7 @@ use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 
 use crate::fake::{FakeEnsemble, WatchFault};
-use crate::{Error, Event, Intake, Reason, Watch, WatchEvent, WatchKind};
+use crate::{Error, Event, Reason, ReceiveLimiter, Watch, WatchEvent, WatchKind};
 
 /// Returns the next item of a watch that is not a progress message.
 async fn next(watch: &mut Watch) -> Result<WatchEvent, Error> {
@@ -238,11 +238,11 @@ async fn watch_leaves_an_unavailable_server() {
 }
 
 /// Admits a message after a time in which a silent server would be left. Has one value.
-struct SlowIntake(Bytes);
+struct SlowLimiter(Bytes);
 
 const ADMISSION: Duration = Duration::from_secs(200);
 
-impl Intake for SlowIntake {
+impl ReceiveLimiter for SlowLimiter {
     fn admit(&self, _: usize) -> BoxFuture<'static, Box<dyn Send + Sync>> {
         Box::pin(async {
             tokio::time::sleep(ADMISSION).await;
@@ -257,10 +257,10 @@ impl Intake for SlowIntake {
 }
 
 #[tokio::test(start_paused = true)]
-async fn intake_delays_events_but_not_replies_and_shares_their_values() {
+async fn receive_limiter_delays_events_but_not_replies_and_shares_their_values() {
     let (fake, text): (_, &str) = (FakeEnsemble::default(), "x".repeat(200_000).leak());
     let value = Bytes::copy_from_slice(text.as_bytes());
-    let client = fake.builder().independent_calls().intake(Arc::new(SlowIntake(value.clone()))).build();
+    let client = fake.builder().independent_calls().receive_limiter(Arc::new(SlowLimiter(value.clone()))).build();
     let mut watch = client.watch("/a").with_data().fail_when_stale().start();
     next(&mut watch).await.expect("created");
     fake.state.lock().set_all(&["/a"], text);

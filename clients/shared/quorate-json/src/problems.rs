@@ -1,6 +1,6 @@
 //! Finds what is wrong with an ensemble, for the command line and the web console alike. Each text says what to do.
 
-mod foundings;
+mod incarnations;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -99,7 +99,7 @@ impl Ensemble {
         problems.extend(self.figures().filter_map(|(id, figures)| self.of_disk(id, &figures.storage?)));
         problems.extend(self.figures().filter_map(|(id, figures)| of_state(id, figures)));
         problems.extend(self.figures().filter_map(|(id, figures)| of_damaged_txn(id, figures)));
-        problems.extend(self.of_foundings());
+        problems.extend(self.of_incarnations());
         problems.extend(self.figures().filter_map(|(id, figures)| of_failed_joins(id, figures)));
         if lacks_servers {
             let page = if status.awaited_ids.is_empty() {
@@ -112,7 +112,7 @@ impl Ensemble {
                 None => why_not_serving(status),
             });
         }
-        let members = || status.members.iter().filter(|member| !self.is_stray(member.server_id));
+        let members = || status.members.iter().filter(|member| !self.is_outnumbered(member.server_id));
         problems.extend(members().filter_map(|member| self.of_member(member)));
         problems.extend(members().filter_map(|member| self.of_cut_links(member)));
         problems.extend(self.figures().filter_map(|(id, figures)| of_memory(id, figures)));
@@ -136,10 +136,11 @@ impl Ensemble {
         problems
     }
 
-    /// Which voters are missing, and what to do. That advice compares zxids, which mean nothing between two foundings.
+    /// Which voters are missing, and what to do. That advice compares zxids, which mean nothing between two
+    /// incarnations.
     #[must_use]
     pub fn missing_servers(&self) -> Option<String> {
-        match self.of_foundings().is_empty() {
+        match self.of_incarnations().is_empty() {
             true => self.status.missing_servers_with(&self.details),
             false => None,
         }

@@ -1,36 +1,60 @@
-//! Flow control for all APIs: one pool of memory for the bytes between a process and its clients, and one rule for
-//! which client has to go. It has no clock, socket or lock, so a seeded simulation runs the real code.
+//! Flow control: bounds the memory of the bytes that are on their way between a process and its clients.
 //!
-//! A message of up to [`FLOOR_BYTES`] never comes here. A larger one needs *room*, and waits until there is some. Freed
-//! room goes to the waiting tenant that holds least (`side`). While anything waits, holders that make no progress are
-//! closed, the largest first. A reader is never closed while the server has enough memory (`rule`).
+//! **The problem.** A server produces replies faster than a slow client reads them, and a crowd can send large requests
+//! faster than the server handles them. Without a bound, these bytes pile up until the system kills the process.
+//!
+//! **The mechanism** is *backpressure* by memory reservations, with *eviction of slow consumers*. All APIs share one
+//! [`Pool`], which has a budget for each [`Direction`]. Each connection or stream has an *account* in the pool.
+//!
+//! **The rule.**
+//!
+//! - A message of up to [`UNMETERED_BYTES`] needs no reservation, so pings and locks never wait.
+//! - A larger message reserves its memory before it is read or encoded, and waits while the budget is used up. Freed
+//!   memory goes to the waiting tenant that holds least (`budget`).
+//! - While anything waits, the holders that make no progress (`stall_detector`) are evicted, the largest first. A
+//!   reader is never evicted while the process has enough memory (`eviction`).
+//!
+//! **An example.** The inbound budget is 8 MiB, of which 1 MiB is headroom for tenants that hold nothing. Seven clients
+//! of tenant A have each reserved 1 MiB for an upload, and two of them stop sending. An eighth upload of A has to wait,
+//! while the first upload of tenant B gets the headroom at once. After 4 s, both silent clients count as stalled. One
+//! eviction frees enough for the waiting upload, so the other stalled client stays until its read timeout.
+//!
+//! **The rejected alternative** is a buffer limit and a write timeout for each connection. The sum of such limits grows
+//! with the number of connections, so it bounds nothing. And a timeout ends a healthy slow reader, such as a backup
+//! that waits for a passphrase, although no other client needs its memory.
+//!
+//! This crate has no clock, socket or lock, so a seeded simulation runs the real code. `quorate_net::flow` adds them.
 #![no_std]
 
 extern crate alloc;
 
-mod pace;
+mod budget;
+mod eviction;
 mod pool;
-mod rule;
-mod side;
+mod stall_detector;
 
-pub use pace::{PROGRESS_BYTES, STALL_MS, Traffic};
+pub use budget::{ReservationId, ReservationRequest, ReservationState, TenantUsage, WAIT_MS_MAX};
+pub use eviction::EvictionCause;
 pub use pool::{AccountId, Pool};
-pub use rule::Cause;
-pub use side::{Claim, RoomId, TenantUse, Verdict, WAIT_MS_MAX};
+pub use stall_detector::{PROGRESS_BYTES, STALL_MS, Traffic};
 
-/// What an account may have without room: enough for pings, locks, and a value of 8 kB in base64.
-pub const FLOOR_BYTES: usize = 16 * 1024;
+/// The unmetered allowance: the memory that a message may take without a reservation. It is enough for pings, locks,
+/// and a value of 8 kB in base64.
+pub const UNMETERED_BYTES: usize = 16 * 1024;
 
-/// All callers without a tenant count as one tenant.
+/// The unit among which the pool shares its memory fairly. All callers without a tenant count as the tenant `None`.
 pub type Tenant = Option<quorate_types::TenantName>;
 
-/// Each direction has room of its own, so that a reply never waits for room that requests hold.
+/// Each direction has a budget of its own. A request keeps its memory until it is answered, so with a common budget,
+/// requests could take all of it and leave none for the replies that would free it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Direction {
-    Arriving,
-    Leaving,
+    /// From clients to this process.
+    Inbound,
+    /// From this process to clients.
+    Outbound,
 }
 
 impl Direction {
-    pub const BOTH: [Direction; 2] = [Direction::Arriving, Direction::Leaving];
+    pub const BOTH: [Direction; 2] = [Direction::Inbound, Direction::Outbound];
 }

@@ -31,7 +31,7 @@ use super::exchange::{Flow, StreamHandler};
 use super::link::Link;
 use super::options::{self, Call};
 use super::responses::Outbound;
-use super::seat::Purpose;
+use super::stream_permit::Purpose;
 use super::watch_tracker::WatchTracker;
 use super::{keep_alive, session};
 

@@ -10,7 +10,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use quorate_net::flow::{FLOOR_BYTES, Room};
+use quorate_net::flow::{Reservation, UNMETERED_BYTES};
 use quorate_proto::rpc::RequestMessage;
 use quorate_proto::v1;
 use quorate_replica::{Delivery, Order};
@@ -27,8 +27,8 @@ use super::link::Link;
 use super::requests::Requests;
 use super::responses::{Outbound, ResponseStream};
 use super::route::{Router, reply_header};
-use super::seat::{Purpose, Seat};
 use super::stream_credentials::StreamCredentials;
+use super::stream_permit::{Purpose, StreamPermit};
 use super::{stream_task, tenant_view};
 
 /// Maximum number of requests sent to the inbox at once: enough for low overhead, few enough not to delay other
@@ -42,9 +42,9 @@ const TENANT_BATCH_REQUESTS_MAX: usize = 256;
 /// Target size of a response message, in bytes. A single delivery may be larger.
 const MESSAGE_BYTES: usize = 64 * 1024;
 
-/// The target while room is short, so that small deliveries do not add up to a message that has to wait. Their sizes
+/// The target while memory is short, so that small deliveries do not add up to a message that has to wait. Their sizes
 /// are estimates.
-const SMALL_MESSAGE_BYTES: usize = FLOOR_BYTES / 2;
+const SMALL_MESSAGE_BYTES: usize = UNMETERED_BYTES / 2;
 
 /// Whether the stream continues, or ends, with or without an error.
 pub(super) type Flow = ControlFlow<Result<(), Status>>;
@@ -117,11 +117,11 @@ pub(super) struct Exchange<H: StreamHandler> {
     published: Arc<Published>,
     /// `None` on a server without an auth file.
     credentials: Option<Box<StreamCredentials>>,
-    seat: Seat,
+    permit: StreamPermit,
     /// `None` after the last request.
     requests: Option<Requests>,
     /// Of large messages, each with the number of the first operation after it.
-    rooms: VecDeque<(u64, Room)>,
+    reservations: VecDeque<(u64, Reservation)>,
     link: Link,
     outgoing: Outgoing,
     sender: PollSender,
@@ -148,7 +148,8 @@ impl<H: StreamHandler> Exchange<H> {
     ) -> Result<Exchange<H>, Status> {
         let (Handles { inbox, traffic, published, .. }, tenant) = (&*router.handles, handler.tenant());
         let traffic = tenant.filter(|_| is_counted).map(|tenant| traffic.of(tenant));
-        let seat = Seat::take(router, traffic.as_ref(), H::PURPOSE).map_err(|refused| error::plain(&refused))?;
+        let permit =
+            StreamPermit::acquire(router, traffic.as_ref(), H::PURPOSE).map_err(|refused| error::plain(&refused))?;
         let (sender, receiver) = inbox.open_in(tenant, order);
         match &mut link {
             Link::Network(link) => {
@@ -165,9 +166,9 @@ impl<H: StreamHandler> Exchange<H> {
             handler,
             published: Arc::clone(published),
             credentials,
-            seat,
+            permit,
             requests: None,
-            rooms: VecDeque::new(),
+            reservations: VecDeque::new(),
             link,
             outgoing,
             sender: PollSender::new(sender),
@@ -186,29 +187,29 @@ impl<H: StreamHandler> Exchange<H> {
 
     /// Reads requests only as fast as the rates of the caller's tenant allow.
     pub(super) fn with_limited_rates(mut self) -> Exchange<H> {
-        if let Some(traffic) = self.seat.traffic() {
+        if let Some(traffic) = self.permit.traffic() {
             self.sender.limit_rates(Arc::clone(traffic));
         }
         self
     }
 
-    fn poll_client(&mut self, may_claim: bool, cx: &mut Context<'_>) {
+    fn poll_client(&mut self, may_reserve: bool, cx: &mut Context<'_>) {
         if let Some(requests) = self.requests.as_mut().and_then(Requests::of_network) {
-            requests.may_claim = may_claim;
+            requests.may_reserve = may_reserve;
             requests.pause();
         }
         if self.end.is_none() && !self.poll_credentials_ended(cx) {
-            self.handler.leave_if(|| self.seat.poll_leave(cx), &mut self.outgoing);
+            self.handler.leave_if(|| self.permit.poll_leave(cx), &mut self.outgoing);
             self.poll_requests(cx);
         }
         let requests = self.requests.as_mut().and_then(Requests::of_network);
-        self.receiver.set_unheard(requests.is_some_and(|requests| requests.waits_for_room()));
+        self.receiver.set_unheard(requests.is_some_and(|requests| requests.awaits_reservation()));
     }
 
-    fn release_answered_rooms(&mut self) {
+    fn release_answered_reservations(&mut self) {
         let unanswered = self.handler.unanswered();
-        while self.rooms.front().is_some_and(|(end, _)| unanswered.is_empty() || *end <= unanswered.start) {
-            self.rooms.pop_front();
+        while self.reservations.front().is_some_and(|(end, _)| unanswered.is_empty() || *end <= unanswered.start) {
+            self.reservations.pop_front();
         }
     }
 
@@ -256,15 +257,15 @@ impl<H: StreamHandler> Exchange<H> {
                     {
                         return false;
                     }
-                    if let Err(refused) = self.seat.use_for(self.handler.purpose(&message)) {
+                    if let Err(refused) = self.permit.use_for(self.handler.purpose(&message)) {
                         Flow::Break(Err(error::plain(&refused)))
                     } else {
                         self.handler.on_request(message, &self.published, &mut self.outgoing)
                     }
                 }
             };
-            if let Some(room) = requests.of_network().and_then(|requests| requests.room.take()) {
-                self.rooms.push_back((self.handler.unanswered().end, room));
+            if let Some(reservation) = requests.of_network().and_then(|requests| requests.reservation.take()) {
+                self.reservations.push_back((self.handler.unanswered().end, reservation));
             }
             let pending = || self.handler.pending_idempotency();
             let flow = flow.map_break(|end| end.map_err(|status| error::with_unanswered(status, pending())));
@@ -328,8 +329,8 @@ impl<H: StreamHandler> Exchange<H> {
 
 impl<H: StreamHandler> ResponseStream for Exchange<H> {
     fn poll_meanwhile(&mut self, cx: &mut Context<'_>) {
-        // Keep-alives are read while a large response goes out. A large request is not: it would hold its room for as
-        // long as the client takes to read.
+        // Keep-alives are read while a large response goes out. A large request is not: it would hold its reservation
+        // for as long as the client takes to read.
         self.poll_client(false, cx);
     }
 }
@@ -342,7 +343,7 @@ impl<H: StreamHandler> Stream for Exchange<H> {
         loop {
             this.poll_client(true, cx);
             let is_idle = this.end.is_none() && this.poll_deliveries(cx).is_pending();
-            this.release_answered_rooms();
+            this.release_answered_reservations();
             this.end_with_credentials(is_idle);
             if let Some(message) = this.handler.next_response(|| reply_header(&this.published.header())) {
                 return Poll::Ready(Some(Ok(H::prepare(message, &mut this.link))));

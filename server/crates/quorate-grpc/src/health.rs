@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use http::Response;
-use quorate_net::flow::FLOOR_BYTES;
+use quorate_net::flow::UNMETERED_BYTES;
 use quorate_proto::rpc::transport::HealthCheck;
 use quorate_runtime::handles::Handles;
 use tokio_stream::{Stream, StreamExt};
@@ -39,7 +39,7 @@ const SERVICES: &[&str] = &[
 
 pub(super) async fn serve(router: &Router, request: http::Request<IncomingBody>) -> Response<Body> {
     let health = Health { handles: Arc::clone(&router.handles), interval: router.config.health_interval };
-    let mut server = HealthServer::new(health).max_decoding_message_size(FLOOR_BYTES);
+    let mut server = HealthServer::new(health).max_decoding_message_size(UNMETERED_BYTES);
     match tower::Service::call(&mut server, request).await {
         Ok(response) => response,
         Err(never) => match never {},
@@ -49,7 +49,7 @@ pub(super) async fn serve(router: &Router, request: http::Request<IncomingBody>)
 /// Returns the service alone, for a listener without the other services.
 pub fn routes(handles: Arc<Handles>) -> axum::Router {
     let health = Health { handles, interval: Config::default().health_interval };
-    let server = HealthServer::new(health).max_decoding_message_size(FLOOR_BYTES);
+    let server = HealthServer::new(health).max_decoding_message_size(UNMETERED_BYTES);
     axum::Router::new().route_service("/grpc.health.v1.Health/{method}", server)
 }
 

@@ -66,7 +66,7 @@ impl<'a> IncomingCall<'a> {
         }
     }
 
-    /// Receives the only request of a call that stays open, and so must not keep the room of its request.
+    /// Receives the only request of a call that stays open, and so must not keep the reservation of its request.
     pub(super) async fn receive<Q: RequestMessage>(self) -> Result<(Call, Q), Status> {
         let (call, mut requests) = self.into_parts(RequestCount::One)?;
         let message = requests.single().await?;
@@ -113,8 +113,8 @@ impl<'a> IncomingCall<'a> {
         Ok(Responses::stream(responses.map_ok(move |response| link.prepare(response)).boxed()))
     }
 
-    /// Sends one request to the replica, and converts the reply. A read whose reply finds no room drops that reply,
-    /// waits, and reads again.
+    /// Sends one request to the replica, and converts the reply. A read whose reply gets no memory at once drops that
+    /// reply, waits, and reads again.
     pub(super) async fn request<Q: RequestMessage>(
         self,
         convert: fn(Q) -> Result<ParsedRequest, Refusal>,
@@ -124,7 +124,7 @@ impl<'a> IncomingCall<'a> {
         let handles = &self.router.handles;
         let (mut call, mut requests) = self.into_parts(RequestCount::One)?;
         let mut message = requests.single().await?;
-        let mut room = None;
+        let mut reservation = None;
         loop {
             let repetition = message.encoded();
             let parsed = convert(requests.decode(message)?);
@@ -136,15 +136,16 @@ impl<'a> IncomingCall<'a> {
                 }
                 (other, _) => return Ok(Responses::one(other)),
             };
-            let mut claiming = room.take().map_or_else(|| Either::Left(large.claim()), |it| Either::Right(ready(it)));
-            if let Some(claimed) = (&mut claiming).now_or_never() {
-                large.set_room(claimed.map_err(|refused| error::plain(&refused.into()))?);
+            let mut pending =
+                reservation.take().map_or_else(|| Either::Left(large.reserve()), |it| Either::Right(ready(it)));
+            if let Some(reserved) = (&mut pending).now_or_never() {
+                large.set_reservation(reserved.map_err(|refused| error::plain(&refused.into()))?);
                 return Ok(Responses::one(Outbound::Network(Encoded::Large(large))));
             }
             drop(large);
             // The rates of its tenant have admitted the read.
             call.traffic = None;
-            room = Some(claiming.await);
+            reservation = Some(pending.await);
             message = Received::Encoded(repetition);
         }
     }

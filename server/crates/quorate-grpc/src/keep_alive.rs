@@ -15,8 +15,8 @@ use super::exchange::{Flow, StreamHandler};
 use super::link::Link;
 use super::options::{self, Call};
 use super::responses::Outbound;
-use super::seat::Purpose;
 use super::session;
+use super::stream_permit::Purpose;
 
 /// Tag of the request that attaches the stream to its session.
 const ATTACH: Tag = Tag(0);

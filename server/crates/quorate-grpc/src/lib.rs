@@ -5,14 +5,14 @@
 //!   stream_task ─ closes one HTTP/2 stream without the others
 //!   network_call ─ HTTP request -> method, metadata and deadline; health and reflection
 //!     web ────── gRPC-Web, for pages in browsers
-//!     response_body ─ room for large responses, which go out in pieces
+//!     response_body ─ reservations for large responses, which go out in chunks
 //!       parts ── encodes a message around its large values
 //! local_transport ─ the calls of this process's gateway, with typed messages
 //!   route ────── both kinds of calls: method -> handler
 //!     credentials ─ who makes a call, and what the caller may request
 //!     incoming_call ─ how a handler takes its requests, and returns its responses
 //!       link ─── over the network with an account in the pool, or to the gateway of this process
-//!       requests ─ limits and room for arriving messages; drain_on_drop discards what a call has not read
+//!       requests ─ limits and reservations for arriving messages; drain_on_drop discards what a call has not read
 //!         codec ─ counts the elements of a message, then decodes it
 //!     znode · session · watch · lock · cluster · monitor · tenant · takeover ── the services
 //!       options ── headers and `RequestOptions` -> the fields of a `Request` besides its operation
@@ -58,10 +58,10 @@ mod responses;
 mod restore;
 mod route;
 mod search;
-mod seat;
 mod session;
 mod snapshot;
 mod stream_credentials;
+mod stream_permit;
 mod stream_task;
 mod takeover;
 mod tenant;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use prost::Message;
 use quorate_net::connections::connection::Connection;
-use quorate_net::flow::{Account, FLOOR_BYTES, Flow};
+use quorate_net::flow::{Account, Flow, UNMETERED_BYTES};
 use quorate_proto::rpc::{ResponseMessage, framing};
 use quorate_types::TenantName;
 
@@ -50,10 +50,10 @@ impl NetworkLink {
         NetworkLink { network, tenant: None, reads_ahead: false, account: None }
     }
 
-    /// Encodes a small message at once. A large one is encoded when it has room, around its large values.
+    /// Encodes a small message at once. A large one is encoded when it has a reservation, around its large values.
     pub(super) fn encode(&mut self, message: impl ResponseMessage) -> Encoded {
         let bytes = message.encoded_len();
-        if bytes <= FLOOR_BYTES {
+        if bytes <= UNMETERED_BYTES {
             return whole(&message, bytes);
         }
         Encoded::Large(Box::new(LargeMessage::sharing_values(self.account().clone(), message.into_variant(), bytes)))
@@ -62,7 +62,7 @@ impl NetworkLink {
     /// As [`NetworkLink::encode`], for a message of any type that has no large values.
     pub(super) fn encode_by_copy(&mut self, message: impl Message + 'static) -> Encoded {
         let bytes = message.encoded_len();
-        if bytes <= FLOOR_BYTES {
+        if bytes <= UNMETERED_BYTES {
             return whole(&message, bytes);
         }
         Encoded::Large(Box::new(LargeMessage::copied(self.account().clone(), message, bytes)))

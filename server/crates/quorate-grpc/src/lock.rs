@@ -32,11 +32,11 @@ use super::incoming_call::IncomingCall;
 use super::options::{self, Call};
 use super::responses::{Answer, Responses};
 use super::route::{Router, reply_header};
-use super::seat::{Purpose, Seat};
 use super::stream_credentials::StreamCredentials;
+use super::stream_permit::{Purpose, StreamPermit};
 
-/// Maximum wait of one call. The call keeps its session alive, so a caller whose death goes unnoticed stays in the queue
-/// for this much longer.
+/// Maximum wait of one call. The call keeps its session alive, so a caller whose death goes unnoticed stays in the
+/// queue for this much longer.
 const WAIT_MS_MAX: u32 = 60_000;
 
 /// Maximum size of a contender's data, which each observer gets at each change: far more than an address.
@@ -45,8 +45,8 @@ const DATA_BYTES_MAX: usize = 64 * 1024;
 /// Maximum number of names in the path of a lock. A call may make one request for each.
 const LEVELS_MAX: usize = 64;
 
-/// How often a call with a session of its own continues after a change of the leader. Its caller would lose its place by
-/// repeating the call.
+/// How often a call with a session of its own continues after a change of the leader. Its caller would lose its place
+/// by repeating the call.
 const CONTINUATIONS_MAX: usize = 2;
 
 /// Why a call has failed.
@@ -159,7 +159,8 @@ async fn acquire(router: &Router, mut call: Call, request: v1::AcquireRequest) -
         (Some(_), Some(_)) | (None, None) => Ok(()),
     }?;
     traffic.iter().try_for_each(|traffic| traffic.admit(Cost::of(&whole.op)))?;
-    let _seat = (request.wait_ms > 0).then(|| Seat::take(router, traffic.as_ref(), Purpose::Lock)).transpose()?;
+    let _permit =
+        (request.wait_ms > 0).then(|| StreamPermit::acquire(router, traffic.as_ref(), Purpose::Lock)).transpose()?;
     let _probing = (request.wait_ms > 0 && !wish.has_own_keep_alives).then(|| router.connection.prober().begin());
 
     let id = whole.request_id.unwrap_or(RequestId { client: 0, sequence: 1, acknowledged_through: 0 });

@@ -3,7 +3,7 @@
 use std::convert::Infallible;
 
 use http::{Request, Response};
-use quorate_net::flow::FLOOR_BYTES;
+use quorate_net::flow::UNMETERED_BYTES;
 use quorate_proto::v1;
 use tonic::body::Body;
 use tonic_reflection::pb;
@@ -37,9 +37,9 @@ impl Reflection {
         };
         let valid = "the compiled-in descriptors are valid";
         Reflection {
-            v1: BoxCloneSyncService::new(builder().build_v1().expect(valid).max_decoding_message_size(FLOOR_BYTES)),
+            v1: BoxCloneSyncService::new(builder().build_v1().expect(valid).max_decoding_message_size(UNMETERED_BYTES)),
             v1alpha: BoxCloneSyncService::new(
-                builder().build_v1alpha().expect(valid).max_decoding_message_size(FLOOR_BYTES),
+                builder().build_v1alpha().expect(valid).max_decoding_message_size(UNMETERED_BYTES),
             ),
         }
     }

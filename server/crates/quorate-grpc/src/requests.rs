@@ -20,7 +20,7 @@ use super::responses::Outbound;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RequestCount {
-    /// The client owes the request from the beginning.
+    /// The request counts as the backlog of the client from the beginning.
     One,
     /// The client may be silent between requests.
     Any,

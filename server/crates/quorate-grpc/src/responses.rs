@@ -25,17 +25,18 @@ pub(super) enum Responses {
 }
 
 pub(super) trait ResponseStream: Stream<Item = Result<Outbound, Status>> + Send + Unpin {
-    /// Is called instead of `poll_next` while a large response waits for room or goes out.
+    /// Is called instead of `poll_next` while a large response waits for memory or goes out.
     fn poll_meanwhile(&mut self, _: &mut Context<'_>) {}
 }
 
 impl ResponseStream for BoxStream<'static, Result<Outbound, Status>> {}
 
 impl Responses {
-    /// A single response does not wait for room, because it would hold its memory uncounted. A read has waited before.
+    /// A single response does not wait for a reservation, because it would hold its memory uncounted. A read has waited
+    /// before.
     pub(super) fn one(mut response: Outbound) -> Responses {
         if let Outbound::Network(Encoded::Large(large)) = &mut response {
-            large.charge_unless_claimed();
+            large.charge_unless_reserved();
         }
         Responses::One(Some(response))
     }

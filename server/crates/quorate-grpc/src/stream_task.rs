@@ -4,7 +4,7 @@
 //! connection is closed, which gRPC reports as `UNAVAILABLE`. Programs do not retry after the reset of a stream, except
 //! after `REFUSED_STREAM`, which would claim that no write was processed.
 //!
-//! Only a stream that a gateway *relays* is reset alone, by dropping its task. That frees the pieces that HTTP/2 has
+//! Only a stream that a gateway *relays* is reset alone, by dropping its task. That frees the chunks that HTTP/2 has
 //! queued only if the socket still takes bytes. Otherwise no stream is healthy, and the connection is closed.
 
 use std::cell::RefCell;
@@ -32,8 +32,8 @@ struct Closer {
     stream: Connection,
     is_relayed: bool,
     closed: Pin<Box<WaitForCancellationFutureOwned>>,
-    /// Each piece has a reference.
-    pieces: Arc<()>,
+    /// Each chunk has a reference.
+    chunks: Arc<()>,
 }
 
 #[derive(Clone, Copy)]
@@ -67,18 +67,18 @@ impl Closer {
     fn new(connection: &Connection) -> Closer {
         let stream = Connection::new(connection.peer(), connection.token());
         let closed = Box::pin(stream.token().clone().cancelled_owned());
-        Closer { connection: connection.clone(), stream, is_relayed: false, closed, pieces: Arc::default() }
+        Closer { connection: connection.clone(), stream, is_relayed: false, closed, chunks: Arc::default() }
     }
 
-    /// Looks after the pieces that outlive the task.
+    /// Looks after the chunks that outlive the task.
     fn finish(self) {
-        let Closer { connection, stream, pieces, .. } = self;
-        if Arc::weak_count(&pieces) == 0 {
+        let Closer { connection, stream, chunks, .. } = self;
+        if Arc::weak_count(&chunks) == 0 {
             return;
         }
         tokio::spawn(async move {
             let mut was_closed = false;
-            while Arc::weak_count(&pieces) > 0 {
+            while Arc::weak_count(&chunks) > 0 {
                 if was_closed {
                     return connection.abort();
                 }
@@ -103,18 +103,18 @@ pub(super) fn stream_of(connection: &Connection) -> Connection {
 
 /// Returns the same bytes, which the closing of the present stream is certain to free.
 pub(super) fn track(bytes: Bytes) -> Bytes {
-    match CLOSER.try_with(|closer| closer.borrow().as_ref().map(|closer| Arc::downgrade(&closer.pieces))) {
-        Ok(Some(_reference)) => Bytes::from_owner(Piece { bytes, _reference }),
+    match CLOSER.try_with(|closer| closer.borrow().as_ref().map(|closer| Arc::downgrade(&closer.chunks))) {
+        Ok(Some(_reference)) => Bytes::from_owner(Chunk { bytes, _reference }),
         Ok(None) | Err(_) => bytes,
     }
 }
 
-struct Piece {
+struct Chunk {
     bytes: Bytes,
     _reference: Weak<()>,
 }
 
-impl AsRef<[u8]> for Piece {
+impl AsRef<[u8]> for Chunk {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }

@@ -20,7 +20,7 @@ use super::incoming_call::IncomingCall;
 use super::link::Link;
 use super::options::Call;
 use super::responses::{Answer, Outbound};
-use super::seat::{self, Purpose};
+use super::stream_permit::{self, Purpose};
 use super::watch_response::{Item, WatchIdEncoder, WatchResponse};
 use super::watch_tracker::WatchTracker;
 
@@ -100,7 +100,7 @@ impl WatchStream {
             }
         }
         if self.is_leaving && self.watches.is_empty() {
-            return ControlFlow::Break(Err(error::plain(&seat::left())));
+            return ControlFlow::Break(Err(error::plain(&stream_permit::left())));
         }
         ControlFlow::Continue(())
     }

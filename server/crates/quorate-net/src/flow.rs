@@ -1,11 +1,17 @@
-//! `Flow`: the [`Pool`] of a server or a gateway, with a clock and the tasks that wait for it.
+//! `Flow`: the flow control of a server or a gateway. It adds a clock, a lock and waiting tasks to the [`Pool`], whose
+//! crate, [`quorate_flow`], explains the mechanism.
 //!
-//! A connection or stream has an [`Account`]. It says what its peer [owes](Owed) and has moved, and takes [`Room`] for
-//! the memory that is its own. All of that takes no lock up to [`FLOOR_BYTES`].
+//! Each connection or stream opens an [`Account`], and then has three duties:
+//!
+//! - It holds a [`Reservation`] for the memory of each message that it reads or encodes.
+//! - It declares the bytes that its client has yet to read or send as a [`Backlog`].
+//! - It records the bytes that its client has transferred, which shows that the client makes progress.
+//!
+//! For messages of up to [`UNMETERED_BYTES`], all three only update atomic counters, and take no lock.
 
 mod account;
 mod report;
-mod room;
+mod reservation;
 mod transfer;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,38 +22,43 @@ use std::task::Waker;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-pub use quorate_flow::{Cause, Direction, FLOOR_BYTES, STALL_MS, WAIT_MS_MAX};
-use quorate_flow::{Pool, RoomId};
+pub use quorate_flow::{Direction, EvictionCause, STALL_MS, UNMETERED_BYTES, WAIT_MS_MAX};
+use quorate_flow::{Pool, ReservationId};
 pub use quorate_types::{SHARED_VALUE_BYTES, TenantName};
 
 use self::account::Peer;
-pub use self::account::{Account, Owed};
-pub use self::report::{Client, Closings, Report};
-pub use self::room::{Claiming, Room};
+pub use self::account::{Account, Backlog};
+pub use self::report::{Client, Evictions, Report};
+pub use self::reservation::{PendingReservation, Reservation};
 pub use self::transfer::Transfer;
-use crate::memory::{Charge, PROCESS, Use};
+use crate::memory::{Category, Charge, PROCESS};
 use crate::threads::ApiThreads;
 
-/// A large message goes to its connection in pieces of at most this size: a record of TLS, or a frame of HTTP/2.
-pub const PIECE_BYTES: usize = 16 * 1024;
+/// A large message goes to its connection in chunks of at most this size, which fill one TLS record or one HTTP/2
+/// frame.
+pub const CHUNK_BYTES: usize = 16 * 1024;
 
-/// What a connection copies of a large message at a time, even if the message is shared: a piece and its framing.
-pub const TRANSFER_BYTES: usize = PIECE_BYTES + 4 * 1024;
+/// The memory that sending a large message takes for each reader: one chunk and its framing. The connection copies that
+/// much at a time, even if all readers share the message itself.
+pub const TRANSFER_BYTES: usize = CHUNK_BYTES + 4 * 1024;
 
-/// The default of `read_timeout_ms`.
+/// The default of the setting `read_timeout_ms`, after which a client that has stopped sending its request is evicted.
 pub const DEAD_AFTER: Duration = Duration::from_secs(30);
 
-/// More room in one direction would only make queues longer.
+/// The largest budget of one direction. A larger one would not raise the throughput, but only make queues longer.
 const SIZE_BYTES_MAX: usize = 256 * 1024 * 1024;
 
-/// A late sweep counts no more time than this, so a pause of this process is not held against its clients.
+/// The interval between two sweeps of the pool. Each sweep advances the pool's clock by exactly this much, even if it
+/// runs late. So a pause of this process does not make its clients look stalled.
 const SWEEP_MS: u64 = 250;
 
-/// A peer cannot move bytes while its task waits for a busy thread. So no more time than this counts against peers until
-/// all threads have run the tasks that were ready, and a peer gets several chances before it is stalled.
-const LATE_MS_MAX: u64 = STALL_MS / 4;
+/// The most time that counts against clients while an API thread is too busy to run its ready tasks. A client cannot
+/// make progress while its task waits for the thread, so the rest of that wait is a grace period. With a quarter of the
+/// stall time, a client gets several chances to run before it counts as stalled.
+const BUSY_MS_MAX: u64 = STALL_MS / 4;
 
-/// Clones share their pool. As a collector, it has the metrics of the pool and of the memory of the process.
+/// A handle to the pool of a process; clones share that pool. It is also the Prometheus collector for the metrics of
+/// the pool and of the process's memory.
 #[derive(Clone)]
 pub struct Flow(Arc<Shared>);
 
@@ -59,28 +70,29 @@ struct Shared {
 
 struct State {
     pool: Pool<Arc<Peer>>,
-    wakers: BTreeMap<RoomId, Waker>,
+    /// The task that waits for each requested reservation.
+    wakers: BTreeMap<ReservationId, Waker>,
     size_bytes_max: usize,
-    /// By [`Direction`].
-    held: [Charge; 2],
-    closings: Closings,
+    /// Counts the reserved bytes of each direction in the memory of the process. Indexed by [`Direction`].
+    charges: [Charge; 2],
+    evictions: Evictions,
 }
 
 impl Flow {
-    /// A peer that sends nothing of a begun request for `read_timeout` is closed, even if there is room.
+    /// A client that sends nothing more of a begun request for `read_timeout` is evicted, even without a shortage.
     pub fn new(read_timeout: Duration) -> Flow {
         Flow::with_size(SIZE_BYTES_MAX, read_timeout)
     }
 
-    /// Each direction has `size_bytes_max`, or a share of the memory of the process if that is less.
+    /// The budget of each direction is `size_bytes_max`, or one share of the process's free memory if that is less.
     pub fn with_size(size_bytes_max: usize, read_timeout: Duration) -> Flow {
         let read_timeout_ms = read_timeout.as_millis().try_into().unwrap_or(u64::MAX);
         let state = State {
             pool: Pool::new(PROCESS.share().min(size_bytes_max), read_timeout_ms),
             size_bytes_max,
             wakers: BTreeMap::new(),
-            held: [Use::Requests, Use::Queued].map(|kind| PROCESS.charge(kind, 0)),
-            closings: Closings::default(),
+            charges: [Category::Requests, Category::QueuedReplies].map(|category| PROCESS.charge(category, 0)),
+            evictions: Evictions::default(),
         };
         Flow(Arc::new(Shared { spare_bytes: spare_bytes(&state.pool).into(), state: Mutex::new(state), read_timeout }))
     }
@@ -89,72 +101,89 @@ impl Flow {
         self.0.read_timeout
     }
 
-    /// How much may be charged for replies that could also wait. Takes no lock.
+    /// How many bytes of replies the replica may create at once, without waiting for reservations. This takes no lock,
+    /// so the event loop can ask in each iteration.
     pub fn spare_bytes(&self) -> usize {
         self.0.spare_bytes.load(Ordering::Relaxed)
     }
 
-    /// Of each direction.
+    /// The size of one budget. Both directions have the same.
     pub fn size_bytes(&self) -> usize {
         self.0.state.lock().pool.size_bytes()
     }
 
-    /// See [`Pool::report_refusal`].
+    /// Reports that a download or a subscriber was refused, so that the pool soon evicts long-silent readers.
     pub fn report_refusal(&self) {
         self.0.state.lock().pool.report_refusal();
     }
 
-    /// Applies the rule for who has to go. Never returns.
+    /// Sweeps the pool periodically, and disconnects the clients that it evicts. Never returns.
     pub async fn run(self, threads: ApiThreads) {
-        let (mut late_threads, mut late_ms) = (threads.catch_up(), 0);
+        let mut busy_threads = threads.catch_up();
+        let mut busy_ms = 0;
         loop {
             tokio::time::sleep(Duration::from_millis(SWEEP_MS)).await;
-            late_ms += SWEEP_MS;
-            let counted_ms = if late_ms <= LATE_MS_MAX { SWEEP_MS } else { 0 };
-            if late_threads.is_empty() {
-                (late_threads, late_ms) = (threads.catch_up(), 0);
+            busy_ms += SWEEP_MS;
+            let counted_ms = if busy_ms <= BUSY_MS_MAX { SWEEP_MS } else { 0 };
+            if busy_threads.is_empty() {
+                busy_threads = threads.catch_up();
+                busy_ms = 0;
             }
-            let closed = self.change(|State { pool, .. }| {
-                // A backup must not have to be refused once before it gets its memory.
-                if !PROCESS.has_room(Use::Downloads) {
+            let evicted = self.change(|State { pool, .. }| {
+                // If a download would be refused now, evict silent readers in advance. Otherwise a backup would have to
+                // fail once before memory is freed for it.
+                if !PROCESS.can_admit(Category::Downloads) {
                     pool.report_refusal();
                 }
-                pool.excuse(SWEEP_MS - counted_ms);
-                pool.sweep(counted_ms, PROCESS.used(Use::Unsent), |peer, direction| peer.traffic(direction))
+                pool.add_grace(SWEEP_MS - counted_ms);
+                pool.sweep(counted_ms, PROCESS.used(Category::UnsentReplies), |peer, direction| peer.traffic(direction))
             });
-            // A connection counts once, although each of its streams can have an account.
-            let mut addresses = BTreeSet::new();
-            for (peer, cause) in closed {
-                if peer.address.is_none_or(|address| addresses.insert(address)) {
-                    self.0.state.lock().closings.add(peer.client(), cause);
-                    peer.log_closing(cause);
-                }
-                (peer.close)(cause);
-            }
+            self.disconnect(evicted);
         }
     }
 
-    /// Changes the pool, and wakes the claims that this decides. Wakers and peers can own room, so `change` has to
-    /// return those that it removes, to be dropped without the lock.
+    fn disconnect(&self, evicted: Vec<(Arc<Peer>, EvictionCause)>) {
+        // Each stream of a connection can have an account, but the log and the metrics count the connection only once.
+        let mut addresses = BTreeSet::new();
+        for (peer, cause) in evicted {
+            if peer.address.is_none_or(|address| addresses.insert(address)) {
+                self.0.state.lock().evictions.add(peer.client(), cause);
+                peer.log_eviction(cause);
+            }
+            (peer.close)(cause);
+        }
+    }
+
+    /// Runs `change` under the lock of the pool, and then wakes the tasks whose reservations are granted or refused.
+    ///
+    /// A waker or a peer can own a reservation, and dropping that takes the same lock. So `change` must not drop any
+    /// that it removes, but return them.
     fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         let mut state = self.0.state.lock();
         let result = change(&mut state);
-        let State { pool, wakers, held, size_bytes_max, .. } = &mut *state;
-        // Not only in sweeps, because a small server can fill up between two of them.
+        let State { pool, wakers, charges, size_bytes_max, .. } = &mut *state;
+        // The budgets follow the free memory at each change, because a small server can fill up between two sweeps.
         pool.set_size(PROCESS.share().min(*size_bytes_max));
-        let decided: Vec<Waker> =
-            std::iter::from_fn(|| pool.next_decided()).filter_map(|id| wakers.remove(&id)).collect();
-        held.iter_mut().zip(Direction::BOTH).for_each(|(held, direction)| held.set(pool.held_bytes(direction)));
+        let mut decided = Vec::new();
+        while let Some(id) = pool.next_decided() {
+            decided.extend(wakers.remove(&id));
+        }
+        for direction in Direction::BOTH {
+            charges[direction as usize].set(pool.held_bytes(direction));
+        }
         self.0.spare_bytes.store(spare_bytes(pool), Ordering::Relaxed);
         drop(state);
-        decided.into_iter().for_each(Waker::wake);
+        for waker in decided {
+            waker.wake();
+        }
         result
     }
 }
 
-/// The other half of the room is granted in turn.
+/// Replies may skip the queue only while the outbound budget is less than half full. The second half is granted through
+/// the queue, which is fair among tenants.
 fn spare_bytes(pool: &Pool<Arc<Peer>>) -> usize {
-    (pool.size_bytes() / 2).saturating_sub(pool.held_bytes(Direction::Leaving))
+    (pool.size_bytes() / 2).saturating_sub(pool.held_bytes(Direction::Outbound))
 }
 
 impl Default for Flow {

@@ -3,8 +3,8 @@
 //! | module | holds |
 //! | --- | --- |
 //! | [`connections`] | listeners, the limits of connections, and their share of a thread |
-//! | [`flow`] | the pool for large messages, and the rule for slow clients |
-//! | [`memory`] | what the process uses its memory for, and what it has room for |
+//! | [`flow`] | flow control: reservations for large messages, and eviction of slow clients |
+//! | [`memory`] | admission control: what the process uses its memory for, and which clients it refuses |
 //! | [`subscribers`] | how many streams of events there may be, and for how long |
 //! | [`threads`] | the threads over which connections are spread |
 //! | [`tls`] | certificates, which are reloaded when their files change, and handshakes |

@@ -1,4 +1,5 @@
-//! `Subscribers`: how many streams of events a process has on all its APIs, and for how long.
+//! `Subscribers`: admission control for streams of events. It limits their number on all APIs of a process together,
+//! and their age.
 //!
 //! Invariant: subscribers never take the last connections or the last memory, which other work needs.
 
@@ -14,12 +15,12 @@ use tokio::time::{Sleep, sleep};
 
 use crate::connections::connection::Connection;
 use crate::log_rate_limiter::LogRateLimiter;
-use crate::memory::{Charge, NoMemory, PROCESS, Use};
+use crate::memory::{Category, Charge, NoMemory, PROCESS};
 
-/// The lowest default of the maximum.
+/// The default of the setting `subscribers_max` grows with the memory of the process, but is never below this.
 pub const DEFAULT_MIN: usize = 10_000;
 
-/// Clones share their count.
+/// Clones count the same subscribers, so that all APIs share one limit.
 #[derive(Clone, Debug)]
 pub struct Subscribers {
     max: usize,
@@ -28,12 +29,12 @@ pub struct Subscribers {
     log_limiter: Arc<LogRateLimiter>,
 }
 
-/// Counts a subscriber until it is dropped.
+/// The permit of one admitted subscriber, which counts in the limits until this value is dropped.
 #[derive(Debug)]
 pub struct Subscriber {
     connection: Option<Connection>,
     aged: Option<Pin<Box<Sleep>>>,
-    /// `None` once the subscriber has to leave.
+    /// `None` once the subscriber was told to end its stream.
     memory: Option<Charge>,
     _permit: OwnedSemaphorePermit,
 }
@@ -66,9 +67,11 @@ impl Subscribers {
     /// Admits a subscriber that takes `bytes` of memory beside its connection.
     ///
     /// # Errors
-    /// [`Code::Throttled`]. The connection is then retired, so that it makes room, and the client tries another server.
+    /// [`Code::Throttled`]. The connection is then retired: it closes once its other calls have ended. That frees its
+    /// memory, and makes the client try another server.
     pub fn admit(&self, connection: Option<&Connection>, bytes: usize) -> Result<Subscriber, Error> {
-        let detail = match (Arc::clone(&self.permits).try_acquire_owned(), PROCESS.admit(Use::Subscribers, bytes)) {
+        let detail = match (Arc::clone(&self.permits).try_acquire_owned(), PROCESS.admit(Category::Subscribers, bytes))
+        {
             (Err(_), _) => format!("the limit of {} open streams is reached (subscribers_max); retry later", self.max),
             (_, Err(NoMemory)) => NoMemory.to_string(),
             _ if connection.is_some_and(Connection::is_spare) => {
@@ -77,7 +80,7 @@ impl Subscribers {
                     .to_owned()
             }
             (Ok(permit), Ok(memory)) => {
-                // Subscribers that have come together must not leave together.
+                // The age has jitter, so that a crowd that has connected at once does not reconnect at once.
                 let aged = self.age_max.map(|max| Box::pin(sleep(max - random_part(max / 4))));
                 return Ok(Subscriber { connection: connection.cloned(), aged, memory: Some(memory), _permit: permit });
             }
@@ -85,22 +88,27 @@ impl Subscribers {
         if self.log_limiter.allow(detail.clone(), Instant::now()) {
             tracing::warn!(reason = detail, "subscriber refused");
         }
-        connection.into_iter().for_each(Connection::retire);
+        if let Some(connection) = connection {
+            connection.retire();
+        }
         Err(Error::new(Code::Throttled, detail))
     }
 }
 
 impl Subscriber {
-    /// Whether the stream has to end, because of its age or for lack of memory. Call it only where its client can resume.
-    /// Only the age wakes the task, so it has to call this for each sign of life that it sends.
+    /// Whether the stream has to end, because of its age or for lack of memory. Call this only at a point from which
+    /// the client can resume. A lack of memory does not wake the task, so the task has to call this with each
+    /// heartbeat.
     pub fn poll_leave(&mut self, cx: &mut Context<'_>) -> bool {
         let is_aged = self.aged.as_mut().is_some_and(|aged| aged.as_mut().poll(cx).is_ready());
-        if (is_aged || PROCESS.has_too_many_subscribers())
-            && !self.connection.as_ref().is_some_and(Connection::is_pinned)
-        {
-            // At once, so that no more subscribers leave than is necessary.
+        let is_pinned = || self.connection.as_ref().is_some_and(Connection::is_pinned);
+        if (is_aged || PROCESS.has_too_many_subscribers()) && !is_pinned() {
+            // The memory stops counting now, not when the stream has ended. Otherwise the other subscribers would still
+            // see the shortage, and more of them would leave than is necessary.
             self.memory = None;
-            self.connection.take().iter().for_each(Connection::retire);
+            if let Some(connection) = self.connection.take() {
+                connection.retire();
+            }
         }
         self.memory.is_none()
     }

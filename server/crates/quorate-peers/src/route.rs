@@ -26,8 +26,8 @@ const PING_INTERVALS_MAX: u32 = 16;
 /// A silence of more intervals was a real outage, which is no reason to notice the next one later.
 const FALSE_ALARM_INTERVALS_MAX: u32 = 12;
 
-/// Time in which the patience that a silence has caused shrinks to a half.
-const PATIENCE_HALF_LIFE: Duration = Duration::from_secs(60);
+/// The time in which a timeout that a false suspicion has raised shrinks to a half.
+const RAISED_TIMEOUT_HALF_LIFE: Duration = Duration::from_secs(60);
 
 /// A round trip is reported again if it has changed by more than this, and by more than an eighth.
 const NOTABLE_CHANGE: Duration = Duration::from_millis(3);
@@ -50,8 +50,8 @@ struct Measured {
     handshake: Duration,
     /// Dials in a row that have timed out.
     timeouts: u32,
-    /// How long a link waits because of earlier silences, and since when that shrinks.
-    patience: Option<(Duration, Instant)>,
+    /// The timeout to which false suspicions have raised that of a link's pings, and the time from which it decays.
+    raised_timeout: Option<(Duration, Instant)>,
     /// When the ping was sent for which the last link has waited in vain.
     silent_since: Option<Instant>,
 }
@@ -109,7 +109,7 @@ impl Route {
         let mut measured = self.measured.lock();
         measured.timeouts = if has_timed_out { measured.timeouts.saturating_add(1) } else { 0 };
         // A link that is silent now is so for a reason.
-        measured.patience = None;
+        measured.raised_timeout = None;
     }
 
     /// The time for a whole query: TCP, TLS, the hello, and an answer that TCP's slow start spreads over round trips.
@@ -125,7 +125,8 @@ impl Route {
     /// The time for which a link waits for a sign of life.
     pub(super) fn ping_limit(&self, now: Instant) -> Duration {
         let measured = self.measured.lock();
-        (PING_INTERVALS_MIN * self.timing.keepalive + ROUND_TRIPS * measured.round_trip).max(measured.patience(now))
+        (PING_INTERVALS_MIN * self.timing.keepalive + ROUND_TRIPS * measured.round_trip)
+            .max(measured.raised_timeout(now))
     }
 
     /// The time after which a link whose ping is unanswered fails in any case.
@@ -137,9 +138,9 @@ impl Route {
     /// doubles its pauses: the same standstill can delay the next answer by that much.
     pub(super) fn on_silence_ended(&self, silence: Duration, now: Instant) {
         let mut measured = self.measured.lock();
-        let patience = (2 * silence).min(PING_INTERVALS_MAX * self.timing.keepalive);
-        if patience > measured.patience(now) {
-            measured.patience = Some((patience, now));
+        let raised_timeout = (2 * silence).min(PING_INTERVALS_MAX * self.timing.keepalive);
+        if raised_timeout > measured.raised_timeout(now) {
+            measured.raised_timeout = Some((raised_timeout, now));
         }
     }
 
@@ -156,9 +157,9 @@ impl Route {
 }
 
 impl Measured {
-    fn patience(&self, now: Instant) -> Duration {
-        let Some((patience, since)) = self.patience else { return Duration::ZERO };
-        patience.mul_f64(0.5f64.powf((now - since).div_duration_f64(PATIENCE_HALF_LIFE)))
+    fn raised_timeout(&self, now: Instant) -> Duration {
+        let Some((raised_timeout, since)) = self.raised_timeout else { return Duration::ZERO };
+        raised_timeout.mul_f64(0.5f64.powf((now - since).div_duration_f64(RAISED_TIMEOUT_HALF_LIFE)))
     }
 }
 

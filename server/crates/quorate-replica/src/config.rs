@@ -17,7 +17,7 @@ pub struct Config {
     /// The first members of the ensemble.
     pub founding: Members,
     /// Identifies this run of the process. The replica ignores the completion of disk operations from an earlier run.
-    pub incarnation: u64,
+    pub boot_id: u64,
     /// Seed of hash maps: random in production, fixed in the simulator.
     pub hash_seed: u64,
     /// Bytes of past changes from which watches can resume.
@@ -32,7 +32,7 @@ pub struct Config {
     pub snapshot_bytes: u64,
     /// See [`limits::CHECK_PAUSE_MS`].
     pub check_pause_ms: u64,
-    /// How often this process has started anew after [`crate::Halted::Unsound`] or [`crate::Halted::Outvoted`].
+    /// How often this process has started anew after [`crate::Halted::Corrupt`] or [`crate::Halted::Outvoted`].
     pub repairs: u32,
     /// Counter of a zxid at which a leader begins a new epoch: see [`quorate_zab::Config::counter_soft_max`].
     pub counter_soft_max: u32,
@@ -70,13 +70,13 @@ pub struct Config {
 impl Config {
     /// The default settings, for a server that is the only founding member.
     #[must_use]
-    pub fn new(server: ServerId, cluster: ClusterId, incarnation: u64) -> Config {
+    pub fn new(server: ServerId, cluster: ClusterId, boot_id: u64) -> Config {
         Config {
             server,
             cluster,
             founding: Members::founding([server]),
-            incarnation,
-            hash_seed: incarnation,
+            boot_id,
+            hash_seed: boot_id,
             history_bytes: limits::HISTORY_BYTES,
             record_authors: false,
             read_timeout_ms: limits::READ_TIMEOUT_MS,

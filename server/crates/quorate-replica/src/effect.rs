@@ -12,7 +12,7 @@ use quorate_types::{
 };
 use quorate_zab::{Halt, Message, PeerOutput, SnapshotBase};
 
-use crate::{OutboxRoom, UnknownTxn, WatchIds};
+use crate::{OutboxReservation, UnknownTxn, WatchIds};
 
 /// The effects of one or more steps. The driver carries them out, then clears the lists and reuses them.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -24,8 +24,9 @@ pub struct Effects {
     pub outbox: Vec<(OutboxId, Delivery)>,
     /// The indexes of the deliveries for [`crate::Outbox::push_paced`].
     pub paced: Range<usize>,
-    /// Each frees the earlier grant of its outbox and demand. [`crate::Control::Grant`] answers those above 0 bytes.
-    pub claims: Vec<OutboxRoom>,
+    /// Requests for memory. Each returns the earlier grant for the same outbox and kind of work. The driver answers
+    /// those above 0 bytes with [`crate::Control::Grant`].
+    pub reservations: Vec<OutboxReservation>,
     /// For the connections to other servers.
     pub peers: Vec<PeerOutput>,
     /// Each check is answered by [`crate::Input::AddressChecked`].
@@ -52,7 +53,7 @@ pub struct AddressCheck {
 pub enum Halted {
     Agreement(Halt),
     /// The state in memory does not have its digest. The server has to start again from its files.
-    Unsound,
+    Corrupt,
     /// A quorum has reached another state by the same records. The server has to start again from a copy of that state.
     Outvoted,
     /// The server needs a later release.
@@ -66,7 +67,7 @@ impl Effects {
         self.snapshot.clear();
         self.outbox.clear();
         self.paced = 0..0;
-        self.claims.clear();
+        self.reservations.clear();
         self.peers.clear();
         self.addresses.clear();
     }

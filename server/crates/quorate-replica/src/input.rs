@@ -50,14 +50,14 @@ pub enum Input {
 /// Changes what later steps do. It has no effects itself, so the driver may also send it between two turns.
 #[derive(Debug)]
 pub enum Control {
-    /// Whether several tenants use this server at the moment. Then each of them may have fewer writes in flight, so that
-    /// the writes of the others wait less.
+    /// Whether several tenants use this server at the moment. Then each of them may have fewer writes in flight, so
+    /// that the writes of the others wait less.
     Shared(bool),
     SpareMemory(crate::SpareMemory),
-    /// The bytes of replies and slices that all outboxes together may get from now on without claims.
-    SpareRoom(usize),
-    /// At least the bytes of one of the [claims](crate::Effects::claims).
-    Grant(crate::OutboxRoom),
+    /// The bytes of replies and slices that all outboxes together may get from now on without reservations.
+    SpareBytes(usize),
+    /// Grants at least the bytes of one of the [requested reservations](crate::Effects::reservations).
+    Grant(crate::OutboxReservation),
     /// Gives each watch a progress marker at the next flush, because this server is about to stop.
     MarkProgress,
     /// Postpones the reads of these outboxes. Their clients first have to read earlier replies. Otherwise the outboxes
@@ -65,11 +65,11 @@ pub enum Control {
     SuspendReads(BTreeSet<OutboxId>),
     /// Allows the postponed reads of an outbox again.
     ResumeReads(OutboxId),
-    /// Begins to transfer leadership to the most up-to-date voter, because this server is about to stop. Ignored if this
-    /// server does not lead, or no voter can take over yet: see [`crate::Workload::is_transferring`].
+    /// Begins to transfer leadership to the most up-to-date voter, because this server is about to stop. Ignored if
+    /// this server does not lead, or no voter can take over yet: see [`crate::Workload::is_transferring`].
     TransferLeadership,
-    /// The changed member list of this server's configuration file, which is announced to every new leader. The list has
-    /// the version of the configuration to replace, and empty addresses.
+    /// The changed member list of this server's configuration file, which is announced to every new leader. The list
+    /// has the version of the configuration to replace, and empty addresses.
     MemberList(Members),
 }
 
@@ -78,15 +78,15 @@ pub enum Control {
 pub enum DiskInput {
     /// All [`DiskOp`](crate::DiskOp)s with tokens up to `token` are durable.
     Synced {
-        /// [`Config::incarnation`](crate::Config::incarnation) of the process that submitted the operations. Reports
+        /// [`Config::boot_id`](crate::Config::boot_id) of the process that submitted the operations. Reports
         /// for an earlier process are ignored.
-        incarnation: u64,
+        boot_id: u64,
         token: u64,
     },
     /// The space for the log has changed.
     Space(SpaceLevel),
-    /// The log can surely take this many bytes after the operations that are reported as durable next. It is 0 until the
-    /// first report.
+    /// The log can surely take this many bytes after the operations that are reported as durable next. It is 0 until
+    /// the first report.
     Room { bytes: u64 },
     /// The snapshot thread is ready for the next chunk.
     SnapshotReady,

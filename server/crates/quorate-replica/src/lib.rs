@@ -22,7 +22,7 @@
 //! | `membership/` | reconfiguration and transfer of leadership; `config_znode`: the configuration for clients |
 //! | `snapshots`, `in_flight`, `disk_space`, `memory` | the state on disk, and limits of disk space and memory |
 //! | `snapshot_pressure` | writes that wait while a snapshot lacks memory |
-//! | `integrity/` | checks of the state in memory, and polls that decide which server is wrong |
+//! | `memory_scrubber/` | verifies the state in memory, and holds votes that decide which server is wrong |
 //! | `restores` | the replacement of the state by a backup |
 //! | `takeover` | the phases of taking over a ZooKeeper ensemble, and what clients may do in each |
 //! | `expiry`, `deletion_budget` | deletion of empty containers and expired TTL znodes, and the pace of expiry |
@@ -31,7 +31,7 @@
 //! | [`history`], `watch/` | the window of past changes, and the watches |
 //! | [`input`], [`effect`], `messages` | inputs, effects and messages between replicas, as plain data |
 //! | [`outbox`] | the bounded queue between a replica and one client |
-//! | `rooms` | the memory for replies and slices, for which an outbox may have to wait |
+//! | `reservations` | flow control: the memory for replies and slices, for which an outbox may have to wait |
 //! | [`recovery`] | builds a replica from a snapshot and a log |
 //! | `status`, `inspection`, `errors` | figures and lists for operators, and errors that several components return |
 //! | [`config`], [`limits`], `work_budget` | settings, limits, and the maximum work of one turn |
@@ -64,12 +64,12 @@ mod in_flight;
 pub mod input;
 mod inspection;
 mod installation;
-mod integrity;
 mod keep_alives;
 mod learner_requests;
 pub mod limits;
 mod membership;
 mod memory;
+mod memory_scrubber;
 mod messages;
 pub mod outbox;
 mod outputs;
@@ -79,8 +79,8 @@ mod reads;
 pub mod recovery;
 pub mod replica;
 mod requests;
+mod reservations;
 mod restores;
-mod rooms;
 mod sessions;
 mod snapshot_pressure;
 mod snapshots;
@@ -102,7 +102,7 @@ pub use memory::{Footprint, SpareMemory};
 pub use outbox::Outbox;
 pub use recovery::{RecoveredState, Recovery};
 pub use replica::{Replica, Workload};
-pub use rooms::{Demand, OutboxRoom};
+pub use reservations::{Demand, OutboxReservation};
 pub use watch::ids::WatchIds;
 pub use watch::sample::SampledWatch;
 pub use writes::UnknownTxn;

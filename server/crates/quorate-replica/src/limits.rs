@@ -55,14 +55,14 @@ pub const WATCHES_PER_OUTBOX_MAX: usize = 10_000;
 /// Maximum number of unanswered requests of one ordered outbox.
 pub const WAITING_PER_OUTBOX_MAX: usize = 10_000;
 
-/// Maximum expected size of the replies that an ordered outbox owes before a write that has begun. They are created at
-/// once when the write is committed, even if the client does not read.
-pub const READ_AHEAD_BYTES_MAX: usize = WORK_BUDGET_BYTES / 2;
+/// Maximum expected size of the replies that an ordered outbox has pending before a write that has begun. They are
+/// created at once when the write is committed, even if the client does not read.
+pub const PENDING_READS_BYTES_MAX: usize = WORK_BUDGET_BYTES / 2;
 
 /// Maximum work for these replies if their znodes have grown meanwhile: about what an outbox holds.
-pub const READ_AHEAD_WORK_MAX: usize = 3 * WORK_BUDGET_BYTES;
+pub const PENDING_READS_WORK_MAX: usize = 3 * WORK_BUDGET_BYTES;
 
-/// As much as a message that needs no room in the server's pool. A request with more bytes of values holds room.
+/// As much as a message that needs no reservation in the pool. A request with more bytes of values holds one.
 pub const SMALL_VALUE_BYTES_MAX: usize = 16 * 1024;
 
 /// Bytes of an outbox's deferred requests above which no more are read from its client.
@@ -129,10 +129,10 @@ pub const PINNED_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Bytes of one slice of a streamed tree or a resuming watch: some milliseconds of work.
 pub const SLICE_BYTES: usize = 256 * 1024;
 
-/// Bytes of a slice while memory is short: more than a value of 8 kB, and less than every client may have without room.
+/// Bytes of a slice while memory is short: more than a value of 8 kB, and less than a client's unmetered allowance.
 pub const STEP_BYTES: usize = 12 * 1024;
 
-/// Requests behind a read that waits for room, above which no more of its outbox are begun.
+/// Requests behind a read that waits for memory, above which no more of its outbox are begun.
 pub const BEHIND_WAITING_READ_MAX: usize = 16;
 
 /// Bytes of one slice of a snapshot: half a millisecond of work. It is small because every write waits for these

@@ -17,13 +17,13 @@ const ZNODE_BYTES: usize = 150;
 /// Memory of an ACL with a few ordinary entries.
 const SHORT_ACL_BYTES: usize = 512;
 
-/// See [`MemoryUsage::measure_if_grown`].
+/// The memory of the state is measured in each tick, and also as soon as the data of the znodes has grown by this much.
 const UNMEASURED_BYTES_MAX: usize = 1024 * 1024;
 
 /// The memory that the process has left for the work of its replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SpareMemory {
-    /// For the old versions of znodes.
+    /// The most memory that old versions of znodes may take, which snapshots and readers of subtrees keep alive.
     pub share_bytes: usize,
     pub may_add_watches: bool,
 }
@@ -41,22 +41,25 @@ pub struct Footprint {
     pub history: usize,
     pub watches: usize,
     pub old_versions: usize,
-    /// The overwritten values that only readers keep alive, each once.
+    /// The overwritten values that only slow readers keep in memory. A value with several readers counts once.
     pub kept: usize,
 }
 
-/// See [`Footprint::kept`]. It is lower by the values that count twice elsewhere: for the history and for a view.
+/// The bytes of the overwritten values that only slow readers keep in memory. The tree's figure leaves out the values
+/// that a snapshot still needs, and those in the history are subtracted here. A value that is in both is thus deducted
+/// twice, so the result can be too low.
 pub(crate) fn kept_bytes(tree: &Tree, history: &ChangeHistory) -> usize {
     tree.outliving_bytes().saturating_sub(history.overwritten_bytes())
 }
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct MemoryUsage {
-    /// Of the state at the last measurement.
+    /// The memory of the replicated state at the last measurement.
     used_bytes: u64,
     measured_data_bytes: usize,
     pub(crate) spare: SpareMemory,
-    /// The last report of the disk, while agreement must not learn of it.
+    /// The token of the last disk sync that was not passed on to agreement. A learner withholds it, and so delays its
+    /// acknowledgements, while its snapshot has no memory left for further writes.
     pub(crate) withheld_sync: Option<u64>,
 }
 
@@ -66,10 +69,12 @@ impl MemoryUsage {
     }
 
     pub(crate) fn measure(&mut self, tree: &Tree) {
-        (self.used_bytes, self.measured_data_bytes) = (tree.memory_in_use() as u64, tree.data_bytes());
+        self.used_bytes = tree.memory_in_use() as u64;
+        self.measured_data_bytes = tree.data_bytes();
     }
 
-    /// A measurement is too slow for each turn, but large values can add tens of megabytes between two ticks.
+    /// A measurement is too slow for each iteration of the event loop. But large values can add tens of megabytes
+    /// between two ticks, so their growth triggers an extra one.
     pub(crate) fn measure_if_grown(&mut self, tree: &Tree) {
         if tree.data_bytes() > self.measured_data_bytes + UNMEASURED_BYTES_MAX {
             self.measure(tree);
@@ -86,7 +91,7 @@ impl MemoryUsage {
             "the znodes use {used} MiB of memory, and memory_limit is {limit} MiB: delete znodes, or raise the limit \
              on every server; reads, deletes and writes of less data are accepted"
         );
-        // Not a code of its own, because clients of earlier releases would not know it.
+        // The limit has no error code of its own, because clients of earlier releases would not know a new one.
         Err(Error::new(Code::QuotaExceeded, detail))
     }
 }
@@ -99,7 +104,7 @@ fn growth(op: &Update, tree: &Tree) -> isize {
         // Only the sign matters here: the received parts of a backup and the records of tenants take memory.
         Update::Restore(Restore::Begin { .. } | Restore::Chunk { .. }) => 1,
         Update::Tenant(change) => isize::from(!is_accepted_when_full(change)),
-        // Nothing can be left out of a copy of ZooKeeper's state.
+        // These are never refused. In particular, a takeover has to copy all of ZooKeeper's state, whatever its size.
         Update::Takeover(_)
         | Update::Restore(_)
         | Update::DeleteTree { .. }
@@ -110,14 +115,15 @@ fn growth(op: &Update, tree: &Tree) -> isize {
 }
 
 fn growth_of_write(write: &WriteOp, tree: &Tree) -> isize {
-    let (path, stat) = (write.path(), tree.stat(write.path().as_str()));
+    let path = write.path();
+    let stat = tree.stat(path.as_str());
     let size = |data_bytes: usize| ZNODE_BYTES + path.name().len() + data_bytes;
     let present = stat.map_or(0, |stat| size(stat.data_length as usize));
     let data_bytes = |data: &Option<Bytes>| data.as_ref().map_or(0, Bytes::len);
     let (before, after) = match write {
         WriteOp::Create { data, acl, .. } => (0, size(data_bytes(data)) + acl_bytes(acl)),
         WriteOp::SetData { data, create, .. } => {
-            let acl = create.as_deref().filter(|_| stat.is_none());
+            let acl = if stat.is_none() { create.as_deref() } else { None };
             (present, size(data_bytes(data)) + acl.map_or(0, acl_bytes))
         }
         WriteOp::Delete { .. } => (present, 0),

@@ -13,7 +13,7 @@ use quorate_types::codec::session_list::{put_client, read_client};
 use quorate_types::codec::{DecodeError, Reader, put_buffer, put_text};
 use quorate_types::{Epoch, HeapBytes, Members, OutboxId, Request, Response, ServerId, SessionId, Tag, Zxid};
 
-use crate::integrity::reading::{Copied, Reading, Readings};
+use crate::memory_scrubber::checksum::{Checksum, Checksums, CopyOrigin};
 use crate::sessions::directory::ClientReport;
 use crate::sessions::table::{Grant, SessionOwner};
 use crate::snapshot_pressure::Pressure;
@@ -59,10 +59,10 @@ pub(crate) enum ToLeader {
         /// Why the learner cannot listen at its new address; `None` if it can.
         refusal: Option<String>,
     },
-    /// The learner doubts its state or the leader's. Only for leaders with [`quorate_types::Features::POLLS`].
-    RequestPoll,
-    /// Answers [`ToLearner::Poll`].
-    Reading { zxid: Zxid, reading: Reading },
+    /// The learner doubts its state or the leader's. Only for leaders with [`quorate_types::Features::CHECKSUM_VOTES`].
+    RequestChecksumVote,
+    /// Answers [`ToLearner::ChecksumVote`].
+    Checksum { zxid: Zxid, checksum: Checksum },
 }
 
 /// From a leader to one of its learners.
@@ -82,10 +82,11 @@ pub(crate) enum ToLearner {
     /// These sessions of a [`ToLeader::Touched`] came too late: txns up to `through` end them. Only for learners with
     /// [`quorate_types::Features::EXPIRY_NOTICES`].
     Expiring { sessions: Vec<SessionId>, through: Zxid },
-    /// Asks for a reading of the state at this zxid. Only for learners with [`quorate_types::Features::POLLS`].
-    Poll(Zxid),
-    /// The result of the last poll.
-    Readings(Readings),
+    /// Asks for the checksum of the state at this zxid. Only for learners with
+    /// [`quorate_types::Features::CHECKSUM_VOTES`].
+    ChecksumVote(Zxid),
+    /// The checksums that the last vote has collected.
+    Checksums(Checksums),
     /// The highest one of all voters. Only for learners with [`quorate_types::Features::SNAPSHOT_PRESSURE`].
     Pressure(Pressure),
     /// Another outbox now owns the session.
@@ -111,10 +112,10 @@ const CLIENTS: u8 = 12;
 const DISK_LOW: u8 = 13;
 const EXPIRING: u8 = 14;
 const FASTER_LINKS: u8 = 15;
-const REQUEST_POLL: u8 = 16;
-const POLL: u8 = 17;
-const READING: u8 = 18;
-const READINGS: u8 = 19;
+const REQUEST_CHECKSUM_VOTE: u8 = 16;
+const CHECKSUM_VOTE: u8 = 17;
+const CHECKSUM: u8 = 18;
+const CHECKSUMS: u8 = 19;
 const PRESSURE: u8 = 20;
 
 /// Encodes a [`ToLeader::Request`]. The request is borrowed, because the caller still needs it if sending fails.
@@ -176,11 +177,11 @@ impl ToLeader {
             ToLeader::DiskLow(is_low) => Bytes::copy_from_slice(&[DISK_LOW, u8::from(*is_low)]),
             ToLeader::FasterLinks(servers) => [FASTER_LINKS].into_iter().chain(servers.iter().map(|id| id.0)).collect(),
             ToLeader::Pressure(pressure) => Bytes::copy_from_slice(&[PRESSURE, *pressure as u8]),
-            ToLeader::RequestPoll => Bytes::from_static(&[REQUEST_POLL]),
-            ToLeader::Reading { zxid, reading } => {
-                let mut out = alloc::vec![READING];
+            ToLeader::RequestChecksumVote => Bytes::from_static(&[REQUEST_CHECKSUM_VOTE]),
+            ToLeader::Checksum { zxid, checksum } => {
+                let mut out = alloc::vec![CHECKSUM];
                 out.put_u64_le(zxid.0);
-                put_reading(&mut out, *reading);
+                put_checksum(&mut out, *checksum);
                 Bytes::from(out)
             }
             ToLeader::MemberList(list) => {
@@ -232,8 +233,8 @@ impl ToLeader {
             DISK_LOW => ToLeader::DiskLow(read_flag(&mut reader)?),
             FASTER_LINKS => ToLeader::FasterLinks(reader.raw(reader.remaining())?.into_iter().map(ServerId).collect()),
             PRESSURE => ToLeader::Pressure(read_pressure(&mut reader)?),
-            REQUEST_POLL => ToLeader::RequestPoll,
-            READING => ToLeader::Reading { zxid: reader.zxid()?, reading: read_reading(&mut reader)? },
+            REQUEST_CHECKSUM_VOTE => ToLeader::RequestChecksumVote,
+            CHECKSUM => ToLeader::Checksum { zxid: reader.zxid()?, checksum: read_checksum(&mut reader)? },
             MEMBER_LIST => ToLeader::MemberList(Members::decode(&mut reader)?),
             ADDRESS_CHECKED => {
                 let (number, is_refused, reason) = (reader.u64()?, read_flag(&mut reader)?, reader.text()?);
@@ -270,15 +271,15 @@ impl ToLearner {
                 out.put_u64_le(through.0);
             }
             ToLearner::Pressure(pressure) => out.extend([PRESSURE, *pressure as u8]),
-            ToLearner::Poll(zxid) => {
-                out.put_u8(POLL);
+            ToLearner::ChecksumVote(zxid) => {
+                out.put_u8(CHECKSUM_VOTE);
                 out.put_u64_le(zxid.0);
             }
-            ToLearner::Readings(readings) => {
-                out = start_list(READINGS, readings.len(), READING_BYTES_MIN);
-                for (server, reading) in readings {
+            ToLearner::Checksums(checksums) => {
+                out = start_list(CHECKSUMS, checksums.len(), CHECKSUM_BYTES_MIN);
+                for (server, checksum) in checksums {
                     out.put_u8(server.0);
-                    put_reading(&mut out, *reading);
+                    put_checksum(&mut out, *checksum);
                 }
             }
             ToLearner::Moved { session, outbox } => {
@@ -312,11 +313,11 @@ impl ToLearner {
             },
             EXPIRING => ToLearner::Expiring { sessions: read_sessions(&mut reader)?, through: reader.zxid()? },
             PRESSURE => ToLearner::Pressure(read_pressure(&mut reader)?),
-            POLL => ToLearner::Poll(reader.zxid()?),
-            READINGS => {
-                let count = reader.count(READING_BYTES_MIN)?;
-                let readings = (0..count).map(|_| Ok((ServerId(reader.u8()?), read_reading(&mut reader)?)));
-                ToLearner::Readings(readings.collect::<Result<_, DecodeError>>()?)
+            CHECKSUM_VOTE => ToLearner::ChecksumVote(reader.zxid()?),
+            CHECKSUMS => {
+                let count = reader.count(CHECKSUM_BYTES_MIN)?;
+                let checksums = (0..count).map(|_| Ok((ServerId(reader.u8()?), read_checksum(&mut reader)?)));
+                ToLearner::Checksums(checksums.collect::<Result<_, DecodeError>>()?)
             }
             MOVED => ToLearner::Moved { session: SessionId(reader.u64()?), outbox: OutboxId(reader.u64()?) },
             CHECK_ADDRESS => ToLearner::CheckAddress { number: reader.u64()?, address: reader.buffer()? },
@@ -335,8 +336,8 @@ const OWNS_BYTES: usize = SESSION_ID_BYTES + 8 + (4 + 8);
 /// Minimum length of one entry of [`ToLeader::Clients`]: a session id, a time, a server id and three texts.
 const CLIENT_BYTES_MIN: usize = SESSION_ID_BYTES + 8 + 1 + 3 * 4;
 
-/// Minimum length of one entry of [`ToLearner::Readings`]: a server id and a flag.
-const READING_BYTES_MIN: usize = 2;
+/// Minimum length of one entry of [`ToLearner::Checksums`]: a server id and a flag.
+const CHECKSUM_BYTES_MIN: usize = 2;
 
 fn start_list(kind: u8, count: usize, bytes_each: usize) -> Vec<u8> {
     let mut out = Vec::with_capacity(1 + 4 + count * bytes_each);
@@ -354,24 +355,26 @@ fn read_grant(reader: &mut Reader) -> Result<Grant, DecodeError> {
     Ok(Grant { epoch: Epoch(reader.u32()?), number: reader.u64()? })
 }
 
-fn put_reading(out: &mut Vec<u8>, reading: Reading) {
-    out.put_u8(u8::from(reading != Reading::Unsound));
-    let Reading::Sound { digest, copied } = reading else { return };
+fn put_checksum(out: &mut Vec<u8>, checksum: Checksum) {
+    out.put_u8(u8::from(checksum != Checksum::Corrupt));
+    let Checksum::Valid { digest, origin } = checksum else { return };
     out.put_u128_le(digest);
-    out.put_u8(u8::from(copied.is_some()));
-    if let Some(Copied { from, zxid }) = copied {
+    out.put_u8(u8::from(origin.is_some()));
+    if let Some(CopyOrigin { from, zxid }) = origin {
         out.put_u8(from.0);
         out.put_u64_le(zxid.0);
     }
 }
 
-fn read_reading(reader: &mut Reader) -> Result<Reading, DecodeError> {
+fn read_checksum(reader: &mut Reader) -> Result<Checksum, DecodeError> {
     if !read_flag(reader)? {
-        return Ok(Reading::Unsound);
+        return Ok(Checksum::Corrupt);
     }
-    let (digest, is_copied) = (reader.u128()?, read_flag(reader)?);
-    let copied = if is_copied { Some(Copied { from: ServerId(reader.u8()?), zxid: reader.zxid()? }) } else { None };
-    Ok(Reading::Sound { digest, copied })
+    let digest = reader.u128()?;
+    let has_origin = read_flag(reader)?;
+    let origin =
+        if has_origin { Some(CopyOrigin { from: ServerId(reader.u8()?), zxid: reader.zxid()? }) } else { None };
+    Ok(Checksum::Valid { digest, origin })
 }
 
 fn read_report(reader: &mut Reader) -> Result<ClientReport, DecodeError> {
@@ -420,11 +423,11 @@ mod tests {
         let (outbox, tag) = (OutboxId(u64::MAX), Tag(7));
         let (api, address, caller) = ("grpc".to_owned(), "10.0.0.7:4000".to_owned(), String::new());
         let client = SessionClient { server: ServerId(2), api, address, caller, is_disconnected: true };
-        let sound = |copied| Reading::Sound { digest: u128::MAX - 1, copied };
-        let readings = [sound(None), sound(Some(Copied { from: ServerId(2), zxid: Zxid(5) })), Reading::Unsound];
+        let valid = |origin| Checksum::Valid { digest: u128::MAX - 1, origin };
+        let checksums = [valid(None), valid(Some(CopyOrigin { from: ServerId(2), zxid: Zxid(5) })), Checksum::Corrupt];
         let to_leader = [
-            ToLeader::RequestPoll,
-            ToLeader::Reading { zxid: Zxid(6), reading: readings[1] },
+            ToLeader::RequestChecksumVote,
+            ToLeader::Checksum { zxid: Zxid(6), checksum: checksums[1] },
             ToLeader::Clients(vec![ClientReport { session: SessionId(8), idle_ms: 5, client }]),
             ToLeader::Request { outbox, tag, remaining_ms: u64::MAX, owns_session: true, request },
             ToLeader::Touched(vec![SessionId(1), SessionId(u64::MAX)]),
@@ -448,9 +451,9 @@ mod tests {
         let answers_to_learner = answers.map(|response| ToLearner::Answer { outbox, tag, barrier: Zxid(3), response });
         let session = SessionId(9);
         let to_learner = [
-            ToLearner::Poll(Zxid(6)),
+            ToLearner::ChecksumVote(Zxid(6)),
             ToLearner::Pressure(Pressure::High),
-            ToLearner::Readings((1..).map(ServerId).zip(readings).collect()),
+            ToLearner::Checksums((1..).map(ServerId).zip(checksums).collect()),
             ToLearner::Granted { outbox, tag, session, grant: GRANT },
             ToLearner::Moved { session, outbox },
             ToLearner::Expiring { sessions: vec![session], through: Zxid(3) },

@@ -44,7 +44,7 @@ impl Replica {
             Output::InstallSnapshot { token, base } => {
                 self.replace_state(base.zxid, Tree::discard_content);
                 self.installation = Some(Installation::new(base.zxid));
-                self.integrity.save_source(&mut self.cx);
+                self.scrubber.save_source(&mut self.cx);
                 self.submit(token, DiskOp::Install { token, base });
             }
             Output::ReadLog { token, after, bytes_max } => {
@@ -67,14 +67,14 @@ impl Replica {
             Output::ReadIndex { id, zxid } => self.on_read_index_confirmed(id, zxid),
             Output::FromLearner { connection, server, payload } => self.on_learner_message(connection, server, payload),
             Output::FromLeader(payload) => self.on_leader_message(payload),
-            Output::Digest(digest) => self.integrity.on_leader_digest(digest, &mut self.cx),
+            Output::Digest(digest) => self.scrubber.on_leader_digest(digest, &mut self.cx),
             Output::Halt(halt) => drop(self.cx.effects.halted.get_or_insert(Halted::Agreement(halt))),
             Output::Peer(output) => {
                 if let PeerOutput::MembersChanged(members) = &output {
                     self.cx.agreement.on_members_changed(members);
                 }
                 if let PeerOutput::ReceiveSnapshot { from, base, .. } = &output {
-                    self.integrity.on_snapshot_fetched(*from, base.zxid);
+                    self.scrubber.on_snapshot_fetched(*from, base.zxid);
                 }
                 self.cx.effects.peers.push(output);
             }
@@ -121,7 +121,7 @@ impl Replica {
                 Error::new(Code::Unavailable, "a watched tenant was restored; read it again"),
             );
         }
-        self.integrity.on_applied(&mut self.cx);
+        self.scrubber.on_applied(&mut self.cx);
         self.resume_applied();
     }
 
@@ -148,7 +148,7 @@ impl Replica {
                 self.takeover.on_state_loaded(&self.cx.tree);
                 self.counts.on_state_replaced();
                 self.snapshots.on_state_replaced();
-                self.integrity.on_state_replaced();
+                self.scrubber.on_state_replaced();
                 self.watches.on_state_replaced(&self.cx.tree, zxid, &mut self.cx.effects);
             }
             None => self.watches.on_applied(&self.cx.tree, zxid, txn.author.as_ref(), changes, &mut self.cx.effects),
@@ -245,7 +245,7 @@ impl Replica {
         self.cx.tree.resume_ages(ages);
         self.cx.pending.clear();
         self.snapshots.on_state_replaced();
-        self.integrity.on_state_replaced();
+        self.scrubber.on_state_replaced();
         self.sessions.on_state_loaded(&self.cx);
         self.counts.on_state_replaced();
         // Unordered outboxes stay open. Their watches end, because they have missed changes.
@@ -285,7 +285,7 @@ impl Replica {
             }
         }
         self.staleness.on_leader_found(&mut self.cx);
-        self.integrity.on_leader_changed();
+        self.scrubber.on_leader_changed();
         self.resume_applied();
     }
 
@@ -298,7 +298,7 @@ impl Replica {
         self.learner_requests = LearnerRequests::default();
         self.sessions.clear_leader_state();
         self.disk_space.clear_learners();
-        self.integrity.on_leader_changed();
+        self.scrubber.on_leader_changed();
         self.staleness.on_leader_lost(self.cx.now_ms());
         let keeping_alive: BTreeSet<OutboxId> = self.cx.unanswered.keep_alives().map(|local| local.outbox).collect();
         for outbox in self.cx.pipeline.ordered_with_unanswered() {
@@ -377,9 +377,9 @@ impl Replica {
             }
             ToLearner::Expiring { sessions, through } => self.sessions.on_expiring(sessions, through),
             ToLearner::Moved { session, outbox } => self.sessions.revoke_here(session, outbox, &mut self.cx),
-            ToLearner::Poll(_) if self.installation.is_some() => {}
-            ToLearner::Poll(zxid) => self.integrity.on_polled(zxid, &mut self.cx),
-            ToLearner::Readings(readings) => self.integrity.judge(&readings, &mut self.cx),
+            ToLearner::ChecksumVote(_) if self.installation.is_some() => {}
+            ToLearner::ChecksumVote(zxid) => self.scrubber.on_vote_called(zxid, &mut self.cx),
+            ToLearner::Checksums(checksums) => self.scrubber.judge(&checksums, &mut self.cx),
             ToLearner::Pressure(pressure) => self.pressure.on_reported(pressure, &self.cx),
             ToLearner::CheckAddress { number, address } => {
                 let server = self.cx.config.server;
@@ -413,8 +413,8 @@ impl Replica {
             ToLeader::AddressChecked { number, refusal } => {
                 self.membership.on_address_checked(number, server, refusal, &mut self.cx);
             }
-            ToLeader::RequestPoll => self.integrity.begin_poll(server, &mut self.cx),
-            ToLeader::Reading { zxid, reading } => self.integrity.on_reading(server, zxid, reading, &self.cx),
+            ToLeader::RequestChecksumVote => self.scrubber.begin_vote(server, &mut self.cx),
+            ToLeader::Checksum { zxid, checksum } => self.scrubber.on_checksum(server, zxid, checksum, &self.cx),
             ToLeader::FasterLinks(faster) => self.cx.agreement.zab.on_faster_links(server, &faster),
             ToLeader::Pressure(pressure) => self.pressure.on_reported(pressure, &self.cx),
             ToLeader::DiskFull(is_full) => self.disk_space.set_learner_full(server, is_full),

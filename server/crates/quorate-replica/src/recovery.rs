@@ -5,7 +5,7 @@ use bytes::Bytes;
 use core::hash::BuildHasher;
 use foldhash::fast::FixedState;
 use quorate_tree::Tree;
-use quorate_types::{FoundingId, Frame, FrameKind, LogPosition, Now, ServerId, TimelineId, Zxid};
+use quorate_types::{Frame, FrameKind, IncarnationId, LogPosition, Now, ServerId, TimelineId, Zxid};
 use quorate_zab::{Configs, DurableState, Promise, SnapshotBase, VotingStatus, Zab};
 
 use crate::config::Config;
@@ -187,7 +187,7 @@ impl Recovery {
         // state.
         let commit = if is_quorum { self.log.last() } else { commit };
         let zab_config = quorate_zab::Config {
-            founding_id: FoundingId(FixedState::default().hash_one((self.config.hash_seed, self.config.incarnation))),
+            incarnation_id: IncarnationId(FixedState::default().hash_one((self.config.hash_seed, self.config.boot_id))),
             counter_soft_max: self.config.counter_soft_max,
             timing: self.config.timing,
             limits: self.config.agreement_limits,
@@ -213,7 +213,7 @@ impl Recovery {
         let mut replica = Replica::new(self.config, zab, self.tree, snapshot_zxid, watches);
         if let Some(source) = copied_from {
             // The copy may be older than this snapshot, but a later zxid only makes others trust it less.
-            replica.integrity.on_snapshot_fetched(source, snapshot_zxid);
+            replica.scrubber.on_snapshot_fetched(source, snapshot_zxid);
         }
         replica.start(self.replayed_records, self.replayed_bytes, now);
         replica

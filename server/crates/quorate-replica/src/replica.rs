@@ -22,16 +22,16 @@ use crate::expiry::Expiry;
 use crate::in_flight::InFlightWrites;
 use crate::input::{ClientInput, Control, DiskInput, Input, LoadedState, SpaceLevel};
 use crate::installation::Installation;
-use crate::integrity::Integrity;
 use crate::keep_alives::KeepAlives;
 use crate::learner_requests::LearnerRequests;
 use crate::membership::Membership;
 use crate::membership::config_znode::ConfigZnode;
 use crate::memory::MemoryUsage;
+use crate::memory_scrubber::MemoryScrubber;
 use crate::reads::counts::Counts;
 use crate::reads::long_lists::LongLists;
+use crate::reservations::Reservations;
 use crate::restores::Restores;
-use crate::rooms::Rooms;
 use crate::sessions::Sessions;
 use crate::snapshot_pressure::SnapshotPressure;
 use crate::snapshots::Snapshots;
@@ -52,7 +52,7 @@ pub struct Replica {
     pub(crate) cx: Context,
     pub(crate) counts: Counts,
     pub(crate) long_lists: LongLists,
-    pub(crate) rooms: Rooms,
+    pub(crate) reservations: Reservations,
     pub(crate) learner_requests: LearnerRequests,
     pub(crate) staleness: Staleness,
     pub(crate) sessions: Sessions,
@@ -70,7 +70,7 @@ pub struct Replica {
     pub(crate) disk_space: DiskSpace,
     pub(crate) memory: MemoryUsage,
     pub(crate) in_flight: InFlightWrites,
-    pub(crate) integrity: Integrity,
+    pub(crate) scrubber: MemoryScrubber,
     /// Set while a snapshot from a leader replaces the state.
     pub(crate) installation: Option<Installation>,
     /// The work for new requests since the last flush. Answers that had to wait have the budget of the pipeline, so
@@ -91,7 +91,7 @@ impl Replica {
             cx: Context::new(config.clone(), Agreement::new(config.server, zab), tree),
             counts: Counts::default(),
             long_lists: LongLists::default(),
-            rooms: Rooms::default(),
+            reservations: Reservations::default(),
             learner_requests: LearnerRequests::default(),
             staleness: Staleness::new(staleness_ms),
             sessions: Sessions::new(seed),
@@ -109,7 +109,7 @@ impl Replica {
             disk_space: DiskSpace::default(),
             memory: MemoryUsage::default(),
             in_flight: InFlightWrites::default(),
-            integrity: Integrity::default(),
+            scrubber: MemoryScrubber::default(),
             installation: None,
             request_budget: WorkBudget::default(),
             decide_budget: WorkBudget::default(),
@@ -123,7 +123,7 @@ impl Replica {
         self.run(now, |replica| {
             replica.in_flight.add_replayed(replayed_records, replayed_bytes);
             replica.sessions.on_state_loaded(&replica.cx);
-            replica.integrity.start(&replica.cx.config, now.monotonic_ms);
+            replica.scrubber.start(&replica.cx.config, now.monotonic_ms);
             replica.disk_space.limit_lead(&mut replica.cx);
             replica.cx.agreement.start(now.monotonic_ms);
         });
@@ -176,7 +176,8 @@ impl Replica {
             replica.interleave_tenants();
             replica.work_on_backlog();
             has_deletions = replica.delete_unused();
-            has_watch_work = replica.watches.work(&mut replica.cx.tree, &mut replica.rooms, &mut replica.cx.effects);
+            has_watch_work =
+                replica.watches.work(&mut replica.cx.tree, &mut replica.reservations, &mut replica.cx.effects);
             replica.staleness.flush(replica.cx.tree.applied(), now.monotonic_ms);
             replica.keep_alives.flush(&mut replica.cx);
             if let Some(timeline) = replica.cx.tree.timeline() {
@@ -187,7 +188,7 @@ impl Replica {
             replica.settle();
             replica.cx.pipeline.turn += 1;
             if replica.cx.effects.halted.is_none() && replica.installation.is_none() {
-                replica.snapshots.hold_if(replica.integrity.dispute(), &replica.disk_space, &mut replica.cx);
+                replica.snapshots.hold_if(replica.scrubber.dispute(), &replica.disk_space, &mut replica.cx);
                 replica.snapshots.begin_if_due(&replica.in_flight, &replica.disk_space, &mut replica.cx);
                 replica.check_integrity();
             }
@@ -195,11 +196,11 @@ impl Replica {
         });
         self.cx.pipeline.budget = WorkBudget::default();
         (self.request_budget, self.decide_budget, self.apply_budget, self.learner_requests.budget) = Default::default();
-        self.emit_claims();
+        self.emit_reservations();
         self.memory.measure_if_grown(&self.cx.tree);
         let has_garbage = self.cx.tree.sweep(limits::SLICE_ITEMS);
         self.has_work =
-            has_watch_work || has_deletions || has_garbage || self.has_backlog() || self.integrity.has_work();
+            has_watch_work || has_deletions || has_garbage || self.has_backlog() || self.scrubber.has_work();
         if let Some(installation) = &mut self.installation {
             installation.flush(has_garbage, &mut self.cx);
         }
@@ -234,12 +235,12 @@ impl Replica {
     }
 
     fn check_integrity(&mut self) {
-        if self.snapshots.take_unsound() {
-            self.integrity.on_unsound_snapshot(&mut self.cx);
+        if self.snapshots.take_corruption() {
+            self.scrubber.on_corrupt_snapshot(&mut self.cx);
         }
-        self.integrity.work(self.memory.spare.share_bytes, &mut self.cx);
-        if let Some(readings) = self.integrity.finish_poll(&mut self.cx) {
-            self.integrity.judge(&readings, &mut self.cx);
+        self.scrubber.work(self.memory.spare.share_bytes, &mut self.cx);
+        if let Some(checksums) = self.scrubber.finish_vote(&mut self.cx) {
+            self.scrubber.judge(&checksums, &mut self.cx);
         }
     }
 
@@ -277,8 +278,8 @@ impl Replica {
         match control {
             Control::Shared(is_shared) => self.cx.pipeline.load.is_shared = is_shared,
             Control::SpareMemory(spare) => (self.memory.spare, self.watches.spare_memory) = (spare, spare),
-            Control::SpareRoom(bytes) => self.rooms.spare_bytes = bytes,
-            Control::Grant(room) => self.on_granted(room),
+            Control::SpareBytes(bytes) => self.reservations.spare_bytes = bytes,
+            Control::Grant(grant) => self.on_granted(grant),
             Control::MarkProgress => self.watches.mark_all(),
             Control::SuspendReads(outboxes) => self.cx.pipeline.suspend(outboxes),
             Control::ResumeReads(outbox) => self.cx.pipeline.resume(outbox),
@@ -311,7 +312,7 @@ impl Replica {
         }
         self.pressure.tick(&mut self.cx);
         self.time_out();
-        self.rooms.time_out(now_ms);
+        self.reservations.time_out(now_ms);
         self.membership.answer_timed_out(&mut self.cx);
         if self.cx.agreement.is_established_leader() && !self.cx.agreement.zab.is_transferring() {
             // Agreement has no output for an aborted transfer of leadership, after which held writes can continue.
@@ -341,8 +342,8 @@ impl Replica {
     fn step_disk(&mut self, input: DiskInput) {
         let now_ms = self.cx.now_ms();
         match input {
-            DiskInput::Synced { incarnation, token } => {
-                if incarnation == self.cx.config.incarnation {
+            DiskInput::Synced { boot_id, token } => {
+                if boot_id == self.cx.config.boot_id {
                     self.in_flight.on_synced(token);
                     self.memory.withheld_sync = Some(token);
                     self.report_sync();
@@ -380,7 +381,7 @@ impl Replica {
             DiskInput::LogDamaged { token, is_new } => self.snapshots.on_log_damaged(token, is_new, &self.cx),
             DiskInput::SnapshotUnreadable => self.snapshots.on_unreadable(None, &mut self.cx),
             DiskInput::Checked(checked) => self.snapshots.on_checked(checked, &mut self.cx),
-            DiskInput::CouldStart => self.integrity.on_sound_source(&mut self.cx),
+            DiskInput::CouldStart => self.scrubber.on_intact_source(&mut self.cx),
             DiskInput::SnapshotLoading => self.on_loaded(None),
             DiskInput::SnapshotLoaded(LoadedState(tree)) => self.on_loaded(Some(tree)),
         }
@@ -395,7 +396,7 @@ impl Replica {
 
     /// Passes the last report of the disk on, unless the pressure of a snapshot withholds it.
     fn report_sync(&mut self) {
-        let must_wait = self.installation.is_none() && self.pressure.withholds(&self.cx);
+        let must_wait = self.installation.is_none() && self.pressure.withholds_acks(&self.cx);
         if let Some(token) = self.memory.withheld_sync.take_if(|_| !must_wait) {
             self.cx.agreement.step(self.cx.now_ms(), quorate_zab::Input::Synced(token));
             self.snapshots.finish_if_logged(&mut self.cx);
@@ -430,7 +431,7 @@ impl Replica {
         if let Some(session) = self.cx.pipeline.close(outbox) {
             self.sessions.detach(session, outbox, &self.cx);
         }
-        self.rooms.on_closed(outbox);
+        self.reservations.on_closed(outbox);
         self.watches.on_closed(&mut self.cx.tree, outbox);
     }
 

@@ -1,8 +1,8 @@
 //! Passes client requests to the components that serve them. Writes go to the leader; this server answers local
 //! requests itself.
 
+mod fifo_order;
 mod local;
-mod order;
 
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -56,7 +56,7 @@ impl Replica {
             }
             Op::Reconfigure(op) => {
                 let request = request.with(Proposal::Reconfigure(op));
-                lane.read_ahead.is_blocked = true;
+                lane.pending_reads.is_blocked = true;
                 lane.add_write(tag, load.add_write(&request));
                 self.handle_write(outbox, tag, request);
             }
@@ -74,7 +74,7 @@ impl Replica {
                 }
             },
             Op::Leader(op) => {
-                lane.read_ahead.is_blocked = true;
+                lane.pending_reads.is_blocked = true;
                 lane.add_request(tag);
                 let cx = &mut self.cx;
                 if let Err(error) = writes::check_caller(&request.caller, cx) {

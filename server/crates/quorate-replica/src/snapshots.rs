@@ -26,11 +26,11 @@ use crate::disk_space::DiskSpace;
 use crate::effect::{DiskOp, SnapshotOp};
 use crate::in_flight::InFlightWrites;
 use crate::input::{Checked, Damage, SpaceLevel};
-use crate::integrity::Dispute;
 use crate::limits::{
     RESERVE_BYTES_MIN, RESERVE_INTERVAL_MS, RESERVE_RETRY_MS, SHORT_SNAPSHOT_DIVISOR, SLICE_BYTES, SNAPSHOT_RETRY_MS,
     SNAPSHOT_SLICE_BYTES, SNAPSHOT_WAITERS_MAX, SNAPSHOT_ZNODE_BYTES,
 };
+use crate::memory_scrubber::Dispute;
 
 /// How long a snapshot for backups is kept for its clients, whose downloads open it as soon as they have the reply.
 const BACKUP_KEPT_MS: u64 = 10_000;
@@ -57,8 +57,8 @@ pub(crate) struct Snapshots {
     /// Size of the space that is reserved for the next snapshot, according to the last report.
     reserved_bytes: u64,
     repair: Repair,
-    /// See [`Snapshots::take_unsound`].
-    was_unsound: bool,
+    /// See [`Snapshots::take_corruption`].
+    found_corruption: bool,
     /// See [`Snapshots::hold_if`].
     is_held: bool,
     dispute: Dispute,
@@ -119,7 +119,7 @@ impl Snapshots {
             reserve_again_at_ms: 0,
             reserved_bytes: 0,
             repair: Repair::default(),
-            was_unsound: false,
+            found_corruption: false,
             is_held: false,
             dispute: Dispute::None,
             purpose: Purpose::All,
@@ -137,8 +137,8 @@ impl Snapshots {
     }
 
     /// Whether, since the last call, a snapshot was abandoned because its content did not have the digest of the state.
-    pub(crate) fn take_unsound(&mut self) -> bool {
-        core::mem::take(&mut self.was_unsound)
+    pub(crate) fn take_corruption(&mut self) -> bool {
+        core::mem::take(&mut self.found_corruption)
     }
 
     /// Bytes of the old versions of znodes that a snapshot in progress keeps.
@@ -268,7 +268,7 @@ impl Snapshots {
             return;
         }
         let Some(digest) = encoder.verified_digest() else {
-            self.was_unsound = true;
+            self.found_corruption = true;
             cx.effects.snapshot.push(SnapshotOp::Abandon);
             return self.on_failed(false, cx);
         };

@@ -42,8 +42,8 @@ use alloc::vec::Vec;
 use quorate_tree::Tree;
 use quorate_types::contender::Contender;
 use quorate_types::{
-    Author, Caller, Change, Code, Error, Now, OutboxId, Path, ReadOp, Response, StreamTree, Tag, Tally, TenantName,
-    WatchId, WatchOp, WatchSummary, Zxid,
+    Author, ByteCounter, Caller, Change, Code, Error, Now, OutboxId, Path, ReadOp, Response, StreamTree, Tag,
+    TenantName, WatchId, WatchOp, WatchSummary, Zxid,
 };
 
 use crate::history::{ChangeHistory, Changes, TxnChanges};
@@ -165,7 +165,7 @@ pub(crate) struct Watches {
     /// Number of streaming watches of each tenant.
     streaming_by_tenant: TenantCounts,
     /// Counts each group, wherever it is.
-    group_memory: Tally,
+    group_memory: ByteCounter,
     fanout: EventFanout,
     /// The tenant whose znodes a restore is replacing.
     replaced_tenant: Option<TenantName>,
@@ -192,7 +192,7 @@ impl Watches {
             abandoned: Vec::new(),
             streaming: 0,
             streaming_by_tenant: TenantCounts::default(),
-            group_memory: Tally::default(),
+            group_memory: ByteCounter::default(),
             fanout: EventFanout::new(seed),
             replaced_tenant: None,
             outdated: Vec::new(),
@@ -315,7 +315,7 @@ impl Watches {
         }
     }
 
-    /// Resumes the streams of an outbox that has got room for them.
+    /// Resumes the streams of an outbox that has been granted memory for them.
     pub(crate) fn on_granted(&mut self, outbox: OutboxId) {
         if self.streams.contains_key(&outbox) {
             self.queue(outbox);

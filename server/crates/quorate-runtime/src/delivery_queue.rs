@@ -11,8 +11,8 @@ use std::task::{Context, Poll, Waker};
 
 use parking_lot::{Mutex, MutexGuard};
 use quorate_net::connections::connection::Connection;
-use quorate_net::flow::Direction::Leaving;
-use quorate_net::flow::{Account, Cause, FLOOR_BYTES, Flow, Owed, Room};
+use quorate_net::flow::Direction::Outbound;
+use quorate_net::flow::{Account, Backlog, EvictionCause, Flow, Reservation, UNMETERED_BYTES};
 use quorate_replica::outbox::{OutboxLimits, Popped};
 use quorate_replica::{Delivery, Outbox};
 use quorate_types::{Code, Error, OutboxId, TenantName, WatchId};
@@ -51,9 +51,9 @@ struct State {
     /// The client may not send requests, because the driver has not finished the earlier ones.
     is_held: bool,
     /// The unread deliveries as the pool sees them, once the queue is bound.
-    counted: Option<(Owed, Room)>,
+    counted: Option<(Backlog, Reservation)>,
     /// The reader is the gateway in this process. It takes nothing while it sends a large value, and has an account of
-    /// its own that shows the progress of its client. So it only owes events that pile up.
+    /// its own that shows the progress of its client. So only events that pile up count as backlog here.
     is_relayed: bool,
     /// The own bytes of the last batch, which the reader sends until it comes back.
     taken_bytes: usize,
@@ -80,11 +80,15 @@ impl State {
 
     fn count_memory(&mut self) {
         let own_bytes = self.own_bytes();
-        if let Some((owed, room)) = &mut self.counted {
-            let is_owed = !self.is_relayed || self.outbox.lag_bytes() > FLOOR_BYTES;
-            owed.set(if is_owed { self.outbox.bytes() } else { 0 });
-            // Above the floor, each change takes the lock of the pool.
-            room.resize(if own_bytes > FLOOR_BYTES { own_bytes.next_multiple_of(FLOOR_BYTES) } else { own_bytes });
+        if let Some((backlog, reservation)) = &mut self.counted {
+            let is_backlog = !self.is_relayed || self.outbox.lag_bytes() > UNMETERED_BYTES;
+            backlog.set(if is_backlog { self.outbox.bytes() } else { 0 });
+            // Above the unmetered allowance, each change takes the lock of the pool.
+            reservation.resize(if own_bytes > UNMETERED_BYTES {
+                own_bytes.next_multiple_of(UNMETERED_BYTES)
+            } else {
+                own_bytes
+            });
         }
     }
 
@@ -171,7 +175,7 @@ impl DeliveryQueue {
             self.tenant().inspect(|tenant| account.enter_tenant(tenant));
             let mut state = self.state.lock();
             state.is_relayed = connection.is_none();
-            state.counted = Some((account.owed(Leaving), account.charge(Leaving, 0)));
+            state.counted = Some((account.backlog(Outbound), account.charge(Outbound, 0)));
             Binding { account, driver, connection }
         });
         &binding.account
@@ -186,10 +190,10 @@ impl DeliveryQueue {
     }
 
     /// Frees the memory of a client that the pool has closed.
-    fn dismiss(&self, cause: Cause) {
+    fn dismiss(&self, cause: EvictionCause) {
         let detail = match cause {
-            Cause::Dead => "the rest of a request did not arrive within read_timeout_ms; connect again",
-            Cause::Stalled | Cause::Overrun => {
+            EvictionCause::Dead => "the rest of a request did not arrive within read_timeout_ms; connect again",
+            EvictionCause::Stalled | EvictionCause::Overrun => {
                 "the server has no memory for what the client has not read yet; connect again"
             }
         };
@@ -328,7 +332,7 @@ impl DeliveryQueue {
         }
     }
 
-    /// Takes deliveries in order, up to about `bytes_max` bytes. They keep their room until the next call.
+    /// Takes deliveries in order, up to about `bytes_max` bytes. They keep their reservation until the next call.
     pub fn poll_take(&self, cx: &mut Context<'_>, into: &mut Vec<Delivery>, bytes_max: usize) -> Poll<Taken> {
         let mut state = self.state.lock();
         if std::mem::take(&mut state.taken_bytes) > 0 {
@@ -352,7 +356,7 @@ impl DeliveryQueue {
         let popped = state.outbox.pop(into, bytes_max);
         state.taken_bytes = own_bytes - state.outbox.own_bytes();
         state.count_memory();
-        self.binding().inspect(|binding| binding.account.moved(Leaving, bytes - state.outbox.bytes()));
+        self.binding().inspect(|binding| binding.account.record_progress(Outbound, bytes - state.outbox.bytes()));
         let is_low = state.outbox.bytes() <= HIGH_WATER_BYTES;
         let continued = if is_low { state.unread.take() } else { None };
         let writer = if state.is_writable() { state.writer.take() } else { None };

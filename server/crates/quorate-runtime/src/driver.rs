@@ -14,7 +14,7 @@ use std::task::Poll;
 use std::time::{Duration, Instant};
 
 use quorate_auth::Authenticator;
-use quorate_net::memory::{PROCESS, Use};
+use quorate_net::memory::{Category, PROCESS};
 use quorate_peers::Peers;
 use quorate_peers::relocation::Relocation;
 use quorate_replica::{Control, Footprint, Halted, Input, Replica, SpareMemory};
@@ -176,8 +176,8 @@ impl Driver {
         let began = Instant::now();
         let now = self.handles.clock.now();
         self.handles.published.set_now(now.monotonic_ms);
-        self.replica.step(Input::Control(Control::SpareRoom(self.handles.flow.spare_bytes())), now);
-        let spare = SpareMemory { share_bytes: PROCESS.share(), may_add_watches: PROCESS.has_room(Use::Watches) };
+        self.replica.step(Input::Control(Control::SpareBytes(self.handles.flow.spare_bytes())), now);
+        let spare = SpareMemory { share_bytes: PROCESS.share(), may_add_watches: PROCESS.can_admit(Category::Watches) };
         self.replica.step(Input::Control(Control::SpareMemory(spare)), now);
         if self.handles.inbox.shared().is_progress_due.swap(false, Ordering::Relaxed) {
             self.replica.step(Input::Control(Control::MarkProgress), now);
@@ -220,11 +220,11 @@ impl Driver {
         inbox.set_queued(self.scheduler.queues().operations());
         self.handles.metrics.agreement.silence_limit_seconds.set(self.replica.silence_limit_ms() as f64 / 1000.0);
         let Footprint { znodes, history, watches, old_versions, kept } = self.replica.footprint();
-        PROCESS.set(Use::Znodes, znodes);
-        PROCESS.set(Use::History, history);
-        PROCESS.set(Use::Watches, watches);
-        PROCESS.set(Use::OldVersions, old_versions);
-        PROCESS.set(Use::Unsent, kept);
+        PROCESS.set(Category::Znodes, znodes);
+        PROCESS.set(Category::History, history);
+        PROCESS.set(Category::Watches, watches);
+        PROCESS.set(Category::OldVersions, old_versions);
+        PROCESS.set(Category::UnsentReplies, kept);
         self.handles.monitor.on_tick(&self.replica, &self.scheduler);
         if let Some(jump) = self.jumps.check(now) {
             jump.log();

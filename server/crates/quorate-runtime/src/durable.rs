@@ -2,7 +2,7 @@
 //! the simulator runs it, too.
 
 mod confirmation;
-mod file_check;
+mod disk_scrubber;
 mod fork;
 mod log_work;
 mod recover;

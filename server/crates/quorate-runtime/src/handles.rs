@@ -40,7 +40,7 @@ pub struct Options {
     pub cluster: ClusterId,
     pub server: ServerId,
     /// A random number, so that the ids of outboxes differ from those of earlier processes.
-    pub incarnation: u64,
+    pub boot_id: u64,
     /// Number of API threads.
     pub threads: usize,
     pub clock: Clock,

@@ -1,8 +1,8 @@
 //! `Inbox`: the interface between the APIs and the replica. It queues all inputs of the driver.
 //!
 //! An API either makes a single [`Inbox::call`], or [opens](Inbox::open) an outbox: an ordered stream of replies and
-//! events for one client. The driver drains four queues: reports of disk threads, events of other servers, outboxes that
-//! need attention, and client items, which it sorts into [`tenant_queues`]. Each outbox has at most one batch of
+//! events for one client. The driver drains four queues: reports of disk threads, events of other servers, outboxes
+//! that need attention, and client items, which it sorts into [`tenant_queues`]. Each outbox has at most one batch of
 //! requests and a few other items in the inbox, so a flood of clients cannot exhaust memory.
 //!
 //! A message of the RPC `Channel` is one item, regardless of its number of operations. Client items wait in the
@@ -151,7 +151,7 @@ pub struct Drained<P> {
     pub disk: Vec<DiskInput>,
     pub peers: Vec<P>,
     pub ready: Vec<OutboxId>,
-    /// Outboxes that may have room now, that the pool has closed, or whose connections are not read.
+    /// Outboxes that may get memory now, that the pool has evicted, or whose connections are not read.
     pub woken: Vec<OutboxId>,
     pub clients: Vec<Arrived>,
 }
@@ -172,8 +172,8 @@ impl Inbox {
             metrics: Arc::clone(&options.metrics),
             flow: options.flow.clone(),
             outbox_limits: options.outbox_limits,
-            calls_outbox: OutboxId(options.incarnation),
-            next_outbox: AtomicU64::new(options.incarnation.wrapping_add(1)),
+            calls_outbox: OutboxId(options.boot_id),
+            next_outbox: AtomicU64::new(options.boot_id.wrapping_add(1)),
             queued: AtomicUsize::new(0),
             is_progress_due: AtomicBool::new(false),
             slow_ms: options.slow_ms,
@@ -332,8 +332,8 @@ impl Sink for Inbox {
 }
 
 impl Shared {
-    /// Drains all queues into `into`, whose lists are empty. If there is nothing to do, registers the task of `cx` to be
-    /// woken.
+    /// Drains all queues into `into`, whose lists are empty. If there is nothing to do, registers the task of `cx` to
+    /// be woken.
     pub(crate) fn poll_drain(&self, cx: &mut Context<'_>, into: &mut Drained<PeerItem>) -> Poll<()> {
         let mut arrivals = self.arrivals.lock();
         if arrivals.is_empty() {

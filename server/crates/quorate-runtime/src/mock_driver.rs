@@ -34,7 +34,7 @@ impl MockDriver {
         Options {
             cluster,
             server: ServerId(1),
-            incarnation: 1,
+            boot_id: 1,
             threads: 0,
             clock: Clock::start(),
             flow: Flow::default(),

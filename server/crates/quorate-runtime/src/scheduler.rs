@@ -4,13 +4,13 @@
 //! A *turn* steps the replica with what has arrived (reports of the disk, messages of other servers, outboxes that have
 //! space again, requests of clients), flushes once, and carries out one batch of effects.
 //!
-//! Only client requests are ever delayed. Before it is begun, a request waits in [`TenantQueues`] while others are served,
-//! or while the replica is busy: it has too many writes in flight, or too many bytes of waiting requests and replies. If
-//! there are tenants, a tenant waits first if it has used up its share of these limits, and its writes wait while its
-//! window is full. The requests of a client that does not read its replies wait in its [`DeliveryQueue`]. While
-//! memory is short, reads and streams also wait for the room of their outbox: see `claims`.
+//! Only client requests are ever delayed. Before it is begun, a request waits in [`TenantQueues`] while others are
+//! served, or while the replica is busy: it has too many writes in flight, or too many bytes of waiting requests and
+//! replies. If there are tenants, a tenant waits first if it has used up its share of these limits, and its writes wait
+//! while its window is full. The requests of a client that does not read its replies wait in its [`DeliveryQueue`].
+//! While memory is short, reads and streams also wait for a reservation for their outbox: see `reservations`.
 
-pub(crate) mod claims;
+pub(crate) mod reservations;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use std::sync::Arc;
 use quorate_replica::{ClientInput, Control, Delivery, Input, Order, Replica, Workload, limits};
 use quorate_types::{Error, Now, Origin, OutboxId, Request, Tag, TenantName, WatchId};
 
-use self::claims::Claims;
+use self::reservations::Reservations;
 use super::delivery_queue::DeliveryQueue;
 pub use super::inbox::tenant_traffic::Cost;
 use super::inbox::{Batch, ClientItem, Drained};
@@ -79,12 +79,13 @@ pub struct Scheduler {
     lagged: Vec<(OutboxId, WatchId)>,
     /// Outboxes of clients that read too slowly. The next turn closes them.
     lost: Vec<OutboxId>,
-    /// Outboxes whose clients may send nothing while the replica [defers many](Workload::defers_many) of their requests.
+    /// Outboxes whose clients may send nothing while the replica [defers many](Workload::defers_many) of their
+    /// requests.
     held: Vec<OutboxId>,
-    claims: Claims,
-    /// Outboxes whose claims the next turn looks at.
-    claiming: Vec<OutboxId>,
-    /// The rest of the batch of each outbox that [lacks room](Workload::lacks_room).
+    reservations: Reservations,
+    /// Outboxes whose reservations the next turn looks at.
+    to_poll: Vec<OutboxId>,
+    /// The rest of the batch of each outbox that [awaits a reservation](Workload::awaits_reservation).
     postponed: BTreeMap<OutboxId, Batch>,
     /// Outboxes whose connections are not read.
     unheard: BTreeSet<OutboxId>,
@@ -109,8 +110,8 @@ impl Scheduler {
             lagged: Vec::new(),
             lost: Vec::new(),
             held: Vec::new(),
-            claims: Claims::default(),
-            claiming: Vec::new(),
+            reservations: Reservations::default(),
+            to_poll: Vec::new(),
             postponed: BTreeMap::new(),
             unheard: BTreeSet::new(),
             queues: TenantQueues::default(),
@@ -125,11 +126,11 @@ impl Scheduler {
     /// input, which starts a turn anyway.
     pub fn is_turn_due(&self, replica: &Replica) -> bool {
         let has_work = replica.workload().has_work() || !self.lagged.is_empty() || !self.lost.is_empty();
-        has_work || !self.claiming.is_empty() || self.queues.waiting().any(|queue| can_serve(queue, replica.workload()))
+        has_work || !self.to_poll.is_empty() || self.queues.waiting().any(|queue| can_serve(queue, replica.workload()))
     }
 
-    /// The monotonic time of the next tick. Agreement may have a timeout before the regular one. A timeout in the past is
-    /// due 1 ms after the last turn began, so that the loop does not spin.
+    /// The monotonic time of the next tick. Agreement may have a timeout before the regular one. A timeout in the past
+    /// is due 1 ms after the last turn began, so that the loop does not spin.
     pub fn tick_due_ms(&self, replica: &Replica) -> u64 {
         self.next_tick_ms.min(replica.workload().wake_ms().max(self.turn_ms + 1))
     }
@@ -169,7 +170,7 @@ impl Scheduler {
         self.step_clients(replica, host, now);
         let Some(received_until_ms) = received_until_ms else { return Ticked::No };
         self.next_tick_ms = now.monotonic_ms + limits::TICK_MS;
-        self.excuse_sessions(replica, now);
+        self.extend_unheard_sessions(replica, now);
         replica.step(Input::Tick { received_until_ms }, now);
         self.ticks += 1;
         self.sweep();
@@ -187,43 +188,45 @@ impl Scheduler {
         [self.queues.oldest_ms(), host.oldest_undrained_ms()].into_iter().flatten().fold(now.monotonic_ms, u64::min)
     }
 
-    /// Releases unused memory, and repeats refused claims. Each tick visits a part of the outboxes.
+    /// Releases unused memory, and repeats refused reservations. Each tick visits a part of the outboxes.
     fn sweep(&mut self) {
         for (outbox, queue) in &self.delivery_queues {
             if outbox.0 % TICKS_PER_SWEEP == self.ticks % TICKS_PER_SWEEP {
                 queue.release_memory();
-                self.claiming.extend(self.claims.contains(*outbox).then_some(*outbox));
+                self.to_poll.extend(self.reservations.contains(*outbox).then_some(*outbox));
             }
         }
     }
 
-    /// Looks at the outboxes that have woken the driver, or have new claims.
+    /// Looks at the outboxes that have woken the driver, or have new reservations.
     fn attend(&mut self, woken: &mut Vec<OutboxId>, replica: &mut Replica, now: Now) {
-        for outbox in woken.drain(..).chain(self.claiming.drain(..)) {
+        for outbox in woken.drain(..).chain(self.to_poll.drain(..)) {
             let Some(queue) = self.delivery_queues.get(&outbox) else { continue };
             self.lost.extend(queue.take_dismissal().then_some(outbox));
             self.unheard.extend(queue.is_unheard().then_some(outbox));
-            self.claims.poll(queue).for_each(|room| replica.step(Input::Control(Control::Grant(room)), now));
+            for grant in self.reservations.poll(queue) {
+                replica.step(Input::Control(Control::Grant(grant)), now);
+            }
         }
     }
 
     /// Keeps the sessions alive whose keep-alives may be stuck behind a request that waits for the pool.
-    fn excuse_sessions(&mut self, replica: &mut Replica, now: Now) {
+    fn extend_unheard_sessions(&mut self, replica: &mut Replica, now: Now) {
         self.unheard.retain(|outbox| self.delivery_queues.get(outbox).is_some_and(|queue| queue.is_unheard()));
-        let delayed = self.postponed.keys().filter(|outbox| self.claims.is_read_delayed(**outbox));
+        let delayed = self.postponed.keys().filter(|outbox| self.reservations.is_read_delayed(**outbox));
         for &outbox in self.unheard.iter().chain(delayed) {
             replica.step(Input::Client(ClientInput::Unheard { outbox }), now);
         }
     }
 
-    /// Passes on the claims of a turn. It comes after the deliveries, so that their room is never free in between.
-    fn update_claims(&mut self, replica: &mut Replica, now: Now) {
-        for claim in std::mem::take(&mut replica.effects_mut().claims) {
-            let outbox = claim.outbox;
+    /// Passes on the reservations of a turn. It comes after the deliveries, so that their memory counts without a gap.
+    fn update_reservations(&mut self, replica: &mut Replica, now: Now) {
+        for request in std::mem::take(&mut replica.effects_mut().reservations) {
+            let outbox = request.outbox;
             let Some(queue) = self.delivery_queues.get(&outbox) else { continue };
-            self.claims.set(claim);
-            self.claiming.extend((claim.bytes > 0).then_some(outbox));
-            if !replica.workload().lacks_room(outbox)
+            self.reservations.set(request);
+            self.to_poll.extend((request.bytes > 0).then_some(outbox));
+            if !replica.workload().awaits_reservation(outbox)
                 && let Some(batch) = self.postponed.remove(&outbox)
             {
                 let item = ClientItem::Requests { delivery_queue: Arc::clone(queue), batch };
@@ -320,13 +323,13 @@ impl Scheduler {
         }
         let mut batch = delivery_queue.keep_if_full(batch)?;
         while self.can_process_more(queue, replica)
-            && !replica.workload().lacks_room(outbox)
+            && !replica.workload().awaits_reservation(outbox)
             && batch.front().is_some_and(|(_, request)| !is_write(request) || may_write(queue, replica.workload()))
             && let Some((tag, request)) = batch.pop_front()
         {
             self.step_request((outbox, tag, request), queue, replica, host, now);
         }
-        if replica.workload().lacks_room(outbox) && !batch.is_empty() {
+        if replica.workload().awaits_reservation(outbox) && !batch.is_empty() {
             self.postponed.insert(outbox, batch);
             return None;
         }
@@ -356,7 +359,7 @@ impl Scheduler {
 
     fn close(&mut self, outbox: OutboxId, replica: &mut Replica, host: &mut impl Host, now: Now) {
         host.on_closed(outbox);
-        self.claims.remove(outbox);
+        self.reservations.remove(outbox);
         self.postponed.remove(&outbox);
         if let Some(delivery_queue) = self.delivery_queues.remove(&outbox) {
             delivery_queue.close();
@@ -389,7 +392,7 @@ impl Scheduler {
             }
         }
         drop(deliveries);
-        self.update_claims(replica, now);
+        self.update_reservations(replica, now);
         let released = self.held.extract_if(.., |outbox| !replica.workload().defers_many(*outbox));
         released.filter_map(|outbox| self.delivery_queues.get(&outbox)).for_each(|queue| queue.release());
         let is_full = |outbox: &OutboxId| self.delivery_queues.get(outbox).is_some_and(|queue| queue.is_full());

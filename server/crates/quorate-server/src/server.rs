@@ -233,12 +233,12 @@ impl Server {
             Ok(Some(Halted::Agreement(Halt::OtherHistory { server: other }))) => {
                 Failure::OtherHistory { server: self.handles.published.header().server, other }
             }
-            Ok(Some(Halted::Agreement(Halt::OtherFounding))) => Failure::OtherFounding,
+            Ok(Some(Halted::Agreement(Halt::OtherIncarnation))) => Failure::OtherIncarnation,
             Ok(Some(Halted::Agreement(Halt::Overruled { recovered_at }))) => Failure::Overruled { recovered_at },
             Ok(Some(Halted::Agreement(Halt::Superseded { recovered_at, last }))) => {
                 Failure::Superseded { recovered_at, last }
             }
-            Ok(Some(Halted::Unsound)) => Failure::Unsound,
+            Ok(Some(Halted::Corrupt)) => Failure::Corrupt,
             Ok(Some(Halted::Outvoted)) => Failure::Outvoted,
             Ok(Some(Halted::UnknownTxn(unknown))) => Failure::UnknownTxn(unknown),
             Ok(None) => Failure::Driver,

@@ -29,7 +29,7 @@ impl<D: Disk> Replacement<D> {
     }
 
     /// Prepares the directory for a server that counts in quorums from its first start. [`Bootstrap::finish`] sets the
-    /// old data aside, with its meta record, in the directory [`layout::replaced_dir`].
+    /// old data aside, with its meta record, in the directory [`crate::layout::replaced_dir`].
     ///
     /// # Errors
     /// The directory keeps its data.

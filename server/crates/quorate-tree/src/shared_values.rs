@@ -4,35 +4,35 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use bytes::Bytes;
-use quorate_types::{Tallied, Tally};
+use quorate_types::{ByteCounter, CountedBytes};
 
 /// Memory of a shared value besides its content: the headers through which znodes and readers refer to it.
 pub(crate) const SHARING_BYTES: usize = 144;
 
 #[derive(Debug, Default)]
 pub(crate) struct SharedValues {
-    own: Tallies,
+    own: Counters,
     /// Those of replaced states, whose values may still be read.
-    inherited: Vec<Tallies>,
+    inherited: Vec<Counters>,
 }
 
 #[derive(Clone, Debug, Default)]
-struct Tallies {
-    allocated: Tally,
+struct Counters {
+    allocated: ByteCounter,
     /// The part that a version of a znode has.
-    stored: Tally,
+    stored: ByteCounter,
 }
 
 /// A value as its znode has it.
 #[derive(Debug)]
 pub(crate) struct StoredValue {
     pub(crate) bytes: Bytes,
-    _stored: Tallied,
+    _stored: CountedBytes,
 }
 
 struct Allocation {
     content: Box<[u8]>,
-    _allocated: Tallied,
+    _allocated: CountedBytes,
 }
 
 impl AsRef<[u8]> for Allocation {
@@ -50,14 +50,14 @@ impl SharedValues {
     }
 
     pub(crate) fn inherit(&mut self, replaced: &SharedValues) {
-        self.inherited.extend(replaced.tallies().filter(|it| it.allocated.bytes() > 0).cloned());
+        self.inherited.extend(replaced.counters().filter(|it| it.allocated.bytes() > 0).cloned());
     }
 
     pub(crate) fn outliving_bytes(&self) -> usize {
-        self.tallies().map(|it| it.allocated.bytes().saturating_sub(it.stored.bytes())).sum()
+        self.counters().map(|it| it.allocated.bytes().saturating_sub(it.stored.bytes())).sum()
     }
 
-    fn tallies(&self) -> impl Iterator<Item = &Tallies> {
+    fn counters(&self) -> impl Iterator<Item = &Counters> {
         self.inherited.iter().chain([&self.own])
     }
 }

@@ -49,7 +49,7 @@ bitflags::bitflags! {
 
         /// A learner that is handed the leadership during discovery sends its log to the former leader, and hands it
         /// back.
-        const LOG_LOANS = 1 << 12;
+        const LOG_RECOVERY = 1 << 12;
 
         /// A leader knows the ACL entries of [`crate::SubtreeEntry`], and a learner tells it which creates have no ACL.
         const PROTECTED_SUBTREES = 1 << 13;
@@ -73,11 +73,11 @@ bitflags::bitflags! {
         /// A server sends filler on request, and a leader accepts the report that other links are faster than its own.
         const LINK_COMPARISONS = 1 << 19;
 
-        /// A server announces the [`crate::FoundingId`] of its history, and keeps it in its snapshots.
-        const FOUNDINGS = 1 << 20;
+        /// A server announces the [`crate::IncarnationId`] of its history, and keeps it in its snapshots.
+        const INCARNATIONS = 1 << 20;
 
-        /// A server takes part in polls, in which all servers check their states at one zxid.
-        const POLLS = 1 << 21;
+        /// A server takes part in checksum votes, in which all servers verify their states at one zxid.
+        const CHECKSUM_VOTES = 1 << 21;
 
         /// A server lets writes wait while the snapshot of another server lacks memory.
         const SNAPSHOT_PRESSURE = 1 << 22;

@@ -13,11 +13,12 @@ impl fmt::Display for ClusterId {
     }
 }
 
-/// Tells ensembles with the same [`ClusterId`] apart: a random number that an ensemble chooses once.
+/// Identifies a cluster incarnation: a random number that an ensemble chooses once, so that ensembles with the same
+/// [`ClusterId`] can be told apart. The command line and the APIs call it `founding`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FoundingId(pub u64);
+pub struct IncarnationId(pub u64);
 
-impl fmt::Display for FoundingId {
+impl fmt::Display for IncarnationId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:#x}", self.0)
     }

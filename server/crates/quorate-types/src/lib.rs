@@ -15,6 +15,7 @@ extern crate std;
 
 pub mod acl;
 pub mod author;
+mod byte_counter;
 pub mod code;
 pub mod codec;
 pub mod contender;
@@ -41,7 +42,6 @@ pub mod session_list;
 pub mod size;
 pub mod stat;
 pub mod takeover;
-mod tally;
 pub mod tenant;
 mod tenant_paths;
 pub mod time;
@@ -53,13 +53,14 @@ pub mod zxid;
 
 pub use acl::{Acl, AclEntry, Caller, Identity, Perms, SubtreeEntry};
 pub use author::Author;
+pub use byte_counter::{ByteCounter, CountedBytes};
 pub use code::{Code, Error};
 pub use ensemble::{Ensemble, MemberState, MemberStatus};
 pub use event::{AclChange, BeforeImage, Change, ChangeKind, Event, OverwrittenStat};
 pub use explanation::{ExplanationQuery, Permit, Verdict};
 pub use features::Features;
 pub use frame::{Frame, FrameKind};
-pub use id::{ClusterId, FoundingId, OutboxId, ServerId, SessionId, SessionSecret, Tag, WatchId};
+pub use id::{ClusterId, IncarnationId, OutboxId, ServerId, SessionId, SessionSecret, Tag, WatchId};
 pub use joining::{FailedJoins, JoinFailure, OldMember, RecoveredMember};
 pub use limits::SHARED_VALUE_BYTES;
 pub use log::{LogHints, LogPosition};
@@ -82,7 +83,6 @@ pub use session_list::{ListedSession, SessionClient, SessionPage, SessionQuery};
 pub use size::{ChildSize, Size, SizeQuery, SubtreeSize};
 pub use stat::Stat;
 pub use takeover::{Takeover, TakeoverRequest, TakeoverStatus, TakeoverStep};
-pub use tally::{Tallied, Tally};
 pub use tenant::{
     Tenant, TenantChange, TenantId, TenantLimits, TenantName, TenantOverhead, TenantQuery, TenantState, TenantUsage,
 };

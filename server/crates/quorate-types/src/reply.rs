@@ -6,8 +6,8 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 
 use crate::{
-    Acl, AclEntry, Author, Ensemble, Epoch, Error, Event, FailedJoins, FoundingId, Members, Names, NodeKind, OldMember,
-    Perms, RecoveredMember, ServerId, SessionId, SessionPage, Stat, TakeoverStatus, Tenant, Zxid,
+    Acl, AclEntry, Author, Ensemble, Epoch, Error, Event, FailedJoins, IncarnationId, Members, Names, NodeKind,
+    OldMember, Perms, RecoveredMember, ServerId, SessionId, SessionPage, Stat, TakeoverStatus, Tenant, Zxid,
 };
 
 pub type Response = Result<Reply, Error>;
@@ -247,18 +247,18 @@ pub struct Status {
     /// Hash of the replicated state.
     pub digest: u128,
     /// The state in memory does not have its digest, and is served nevertheless, because no repair would help.
-    pub is_unsound: bool,
+    pub is_corrupt: bool,
     /// The zxid since which the digest is not the leader's.
     pub differs_since: Option<Zxid>,
     /// How often this process has replaced a wrong state, from its files or from other servers.
     pub repairs: u32,
-    /// The members whose data was last seen to belong to another founding of an ensemble with this name.
+    /// The members whose data was last seen to belong to another incarnation of an ensemble with this name.
     pub foreign_members: Vec<ServerId>,
     /// The foreign members whose data is that from which this server's data was recovered.
     pub old_members: Vec<OldMember>,
     /// Because of this member, the server takes no part in elections until an operator has decided.
     pub defers_to: Option<RecoveredMember>,
-    pub founding_id: Option<FoundingId>,
+    pub incarnation_id: Option<IncarnationId>,
     /// The time of the last applied txn, in milliseconds since 1970.
     pub last_txn_ms: i64,
     /// Set once so many attempts to join a leader have failed that an operator should know.

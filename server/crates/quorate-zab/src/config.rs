@@ -1,6 +1,6 @@
 //! `Config`: the settings that do not change while a server runs.
 
-use quorate_types::{FoundingId, Members, ServerId};
+use quorate_types::{IncarnationId, Members, ServerId};
 
 #[derive(Clone, Debug)]
 pub struct Config {
@@ -11,7 +11,7 @@ pub struct Config {
     /// ensemble: see `expansion`.
     pub founding: Members,
     /// The id that this server, as a leader, gives to a history without one. Has to be random in production.
-    pub founding_id: FoundingId,
+    pub incarnation_id: IncarnationId,
     /// A leader whose counter reaches this value begins a new epoch, without an election. Less than `u32::MAX`, because
     /// records of reconfigurations may still follow. Simulations set a low value, so that they test new epochs.
     pub counter_soft_max: u32,
@@ -29,7 +29,7 @@ impl Config {
         Config {
             server,
             founding,
-            founding_id: FoundingId(server.0.into()),
+            incarnation_id: IncarnationId(server.0.into()),
             counter_soft_max: Config::COUNTER_SOFT_MAX,
             timing: Timing::default(),
             limits: Limits::default(),
@@ -45,8 +45,8 @@ pub struct Timing {
     /// ZooKeeper's `syncLimit`: the shortest timeout between a leader and a learner that receive nothing from each
     /// other.
     pub sync_limit_ms: u64,
-    /// By how much long round trips and false alarms may prolong that timeout.
-    pub patience_ms: u64,
+    /// The most that the failure detector may add to `sync_limit_ms`, for long round trips or false suspicions.
+    pub timeout_extension_ms_max: u64,
     /// ZooKeeper's `initLimit`: the longest wait for a server that is not connected yet, or does not answer.
     pub init_limit_ms: u64,
     /// How long a leader's disk may be slower than the disks of a quorum without it. Then the leader transfers
@@ -57,7 +57,7 @@ pub struct Timing {
     /// of a synchronization can need several syncs.
     pub hang_limit_ms: u64,
     /// How long a server that starts waits for absent members before it votes. They may be starting at the same time,
-    /// and one of them may have been recovered: see `recovery`.
+    /// and one of them may have been recovered: see `forced_recovery`.
     pub start_wait_ms: u64,
     /// How long an election waits for a better vote once a quorum agrees, unless all reachable voters agree.
     pub finalize_ms: u64,
@@ -81,7 +81,7 @@ impl Default for Timing {
         Timing {
             ping_ms: 50,
             sync_limit_ms: 500,
-            patience_ms: 4_000,
+            timeout_extension_ms_max: 4_000,
             init_limit_ms: 10_000,
             slow_limit_ms: 3_000,
             hang_limit_ms: 30_000,

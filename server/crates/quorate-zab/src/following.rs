@@ -16,11 +16,11 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 use quorate_types::{Epoch, JoinFailure, LogPosition, Role, ServerId, Zxid};
 
+use crate::failure_detector::Heartbeat;
 use crate::input::SnapshotBase;
 use crate::local::{LeaderView, Local};
 use crate::message::{ConnectionId, Message, Refusal, Vote};
 use crate::output::{Halt, Output, PeerOutput};
-use crate::patience::Contact;
 use crate::zab::{Phase, Transition};
 
 #[derive(Clone, Debug)]
@@ -44,7 +44,7 @@ pub(crate) struct Follower {
     /// Increases with every step of the synchronization. Sent in [`Message::Pong`].
     progress: u64,
     /// When bytes of the leader last arrived, or when this server began to follow the leader.
-    contact: Contact,
+    heartbeat: Heartbeat,
     last_pong_ms: u64,
     /// The leader's last notification says that it leads. One that has just won may still say that it looks.
     has_led: bool,
@@ -92,7 +92,7 @@ impl Follower {
             leader_readmits: false,
             requested_snapshot: None,
             progress: 0,
-            contact: Contact::at(local.now_ms),
+            heartbeat: Heartbeat::at(local.now_ms),
             last_pong_ms: local.now_ms,
             has_led: local.links.notification(leader).is_some_and(|last| last.role == Role::Leading),
             redial_at_ms: None,
@@ -155,7 +155,7 @@ impl Follower {
         if self.connection != Some(connection) {
             return None;
         }
-        self.record_contact(false, local);
+        self.record_heartbeat(false, local);
         match message {
             Message::LeaderInfo { epoch } => return self.on_leader_info(epoch, local, out),
             Message::Refused(refusal) => return Some(self.on_refused(refusal)),
@@ -187,7 +187,7 @@ impl Follower {
             Message::Handoff { target, .. } if target == local.me() => {
                 // All servers now follow this server, so their earlier notifications are out of date.
                 local.links.clear_notifications();
-                Some(if self.stage == Stage::Promised { Transition::Lend(self.leader) } else { Transition::Lead })
+                Some(if self.stage == Stage::Promised { Transition::ServeLog(self.leader) } else { Transition::Lead })
             }
             Message::Handoff { target, .. } => Some(Transition::Follow(target)),
             Message::ToLearner { payload, .. } => {
@@ -258,7 +258,8 @@ impl Follower {
         Transition::Look
     }
 
-    /// Notes how this attempt to follow has ended. On a poor link, a server may need many attempts that each add records.
+    /// Notes how this attempt to follow has ended. On a poor link, a server may need many attempts that each add
+    /// records.
     pub(crate) fn record_attempt(&self, local: &mut Local) {
         if local.history.last() > self.began_at {
             local.join_attempts.on_progress();

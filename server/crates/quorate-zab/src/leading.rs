@@ -10,9 +10,9 @@
 //! | `read_index` | the zxid that a linearizable read has to wait for |
 //! | `reconfig` | changes of the ensemble |
 //! | `slow_disk` | when a leader gives way to a server with a faster disk |
-//! | `thin_link` | when a leader gives way to servers with faster links |
+//! | `slow_link` | when a leader gives way to servers with faster links |
 //! | `transfer` | transfers of leadership |
-//! | `loan` | how a leader whose log is behind gets a later one |
+//! | `log_recovery` | how a leader whose log is behind gets a later one |
 //! | `lag` | how long a learner has lacked a committed record, and the round trip times of pings |
 //! | `view` | the status of each learner |
 
@@ -20,13 +20,13 @@ mod broadcast;
 mod discovery;
 mod lag;
 pub(crate) mod learner;
-mod loan;
+mod log_recovery;
 mod read_index;
 pub(crate) mod reconfig;
 mod slow_disk;
+mod slow_link;
 mod supervision;
 mod synchronization;
-mod thin_link;
 pub(crate) mod transfer;
 mod view;
 
@@ -39,11 +39,11 @@ use self::learner::{EpochAck, Learner};
 use self::read_index::PendingReads;
 use self::slow_disk::SlowDisk;
 use self::transfer::Transfer;
+use crate::failure_detector::Heartbeat;
 use crate::links::FollowerInfo;
 use crate::local::{LeaderView, Local};
 use crate::message::{ConnectionId, Message, Refusal, VotingStatus};
 use crate::output::Output;
-use crate::patience::Contact;
 use crate::zab::{Phase, Transition};
 
 #[derive(Clone, Debug)]
@@ -62,9 +62,10 @@ pub(crate) struct Leader {
     /// `next_epoch_ms`.
     next_epoch_burst_ms: u64,
     /// The last proof that a voter receives this leader's messages. Outlasts the voter's connection.
-    contacts: BTreeMap<ServerId, Contact>,
-    /// The server that has asked for this server's log, until this server has a quorum of its own.
-    borrower: Option<ServerId>,
+    heartbeats: BTreeMap<ServerId, Heartbeat>,
+    /// The server that has made this one the leader only to copy its log: see `log_recovery`. It is `None` again once
+    /// this server has a quorum of its own.
+    log_target: Option<ServerId>,
     /// The greatest epoch that a learner has promised, if that is later than this leader's epoch. The learner cannot
     /// follow before a new epoch begins.
     promised_by_learner: Option<Epoch>,
@@ -92,8 +93,8 @@ enum Stage {
     CollectingEpochs,
     /// Waits until its own promise is durable.
     Promising,
-    /// Waits until a quorum has promised the epoch. The promises of voters that are `ahead` do not count: their logs end
-    /// later than this server's, at these zxids, and the records that this server lacks may be committed.
+    /// Waits until a quorum has promised the epoch. The promises of voters that are `ahead` do not count: their logs
+    /// end later than this server's, at these zxids, and the records that this server lacks may be committed.
     CollectingPromises { promised: BTreeSet<ServerId>, ahead: BTreeMap<ServerId, Zxid> },
     /// Waits until a quorum has its marker.
     Synchronizing,
@@ -104,7 +105,7 @@ enum Stage {
 impl Leader {
     /// Starts to lead, with the learners that have waited for this server to lead.
     pub(crate) fn new(
-        borrower: Option<ServerId>,
+        log_target: Option<ServerId>,
         local: &mut Local,
         out: &mut Vec<Output>,
     ) -> (Leader, Option<Transition>) {
@@ -115,8 +116,8 @@ impl Leader {
             learners: BTreeMap::new(),
             since_ms: local.now_ms,
             next_epoch_burst_ms: local.now_ms,
-            contacts: BTreeMap::new(),
-            borrower,
+            heartbeats: BTreeMap::new(),
+            log_target,
             promised_by_learner: None,
             epoch_floor: Epoch(0),
             ping: Message::UNASKED,
@@ -161,9 +162,9 @@ impl Leader {
         }
         let joined_early = !matches!(self.stage, Stage::Synchronizing | Stage::Broadcast);
         let own_version = local.configs.newest().map_or(Zxid::ZERO, |members| members.version);
-        let may_lend = info.voting_status == VotingStatus::Voter
-            && local.links.features(server).is_some_and(|features| features.contains(Features::LOG_LOANS));
-        if joined_early && local.configs.is_voter(server) && info.config_version > own_version && !may_lend {
+        let may_be_log_source = info.voting_status == VotingStatus::Voter
+            && local.links.features(server).is_some_and(|features| features.contains(Features::LOG_RECOVERY));
+        if joined_early && local.configs.is_voter(server) && info.config_version > own_version && !may_be_log_source {
             // The learner knows a committed configuration that this log does not hold, so another server has to lead.
             local.close(connection, out);
             return Some(Transition::Look);
@@ -225,9 +226,9 @@ impl Leader {
                 if Some(epoch) == learner.requested_epoch {
                     learner.latency_ms = self.lag_tracker.round_trip_ms(seq, local.now_ms).or(learner.latency_ms);
                     learner.record_pong(seq, progress, local.now_ms);
-                    let (is_unasked, is_through) =
+                    let (is_unasked, proves_delivery) =
                         (seq == Message::UNASKED, learner.plan_ping.is_some_and(|ping| seq > ping));
-                    self.record_contact(connection, is_unasked, is_unasked || is_through, local);
+                    self.record_heartbeat(connection, is_unasked, is_unasked || proves_delivery, local);
                     self.confirm_reads(local, out);
                 }
                 None
@@ -275,7 +276,7 @@ impl Leader {
         self.start_read_round(local, out);
         self.send_all(local, out);
         self.transfer_if_removed(local);
-        self.complete_transfer(local, out).or_else(|| self.complete_loan(local, out))
+        self.complete_transfer(local, out).or_else(|| self.complete_log_recovery(local, out))
     }
 
     pub(crate) fn send_to_learner(

@@ -24,8 +24,8 @@
 //! | `requests`, `status`, `view` | the methods of [`Zab`] that the replica calls: requests, and queries |
 //! | `election/` | phase 0: which server should try to lead |
 //! | `expansion` | the growth from one server to several |
-//! | `founding` | how a server tells its own ensemble from another one with the same name |
-//! | `recovery` | what a recovered server and the members of its old history do when they meet |
+//! | `incarnation` | cluster incarnations: how a server tells its own ensemble from another one with the same name |
+//! | `forced_recovery` | what a recovered server and the members of its old history do when they meet |
 //! | `lineage`, `provenance` | what a server stores and announces for these two purposes |
 //! | `join_attempts` | the back-off of a learner that cannot join its leader |
 //! | `leading/` | the leader's side of phases 1 to 3, and what only a leader does |
@@ -33,8 +33,8 @@
 //! | `local` | the state that does not depend on the role |
 //! | [`history`] | the log |
 //! | `disk_queue` | the disk operations that are not durable yet |
-//! | `pace` | how long a disk takes |
-//! | `patience` | how long a server waits for others |
+//! | `fsync_latency` | how long a disk takes |
+//! | `failure_detector` | how long a server waits for others |
 //! | [`quorum`] | the one quorum predicate of all decisions |
 //! | `peer_configs` | configurations that peers have reported |
 //! | `links` | the links to other servers, and the connections with them |
@@ -67,9 +67,12 @@ pub mod config;
 mod disk_queue;
 mod election;
 mod expansion;
+mod failure_detector;
 mod following;
-mod founding;
+mod forced_recovery;
+mod fsync_latency;
 pub mod history;
+mod incarnation;
 pub mod input;
 mod join_attempts;
 mod leading;
@@ -78,12 +81,9 @@ mod links;
 mod local;
 pub mod message;
 pub mod output;
-mod pace;
-mod patience;
 mod peer_configs;
 mod provenance;
 pub mod quorum;
-mod recovery;
 mod requests;
 mod status;
 mod support;

@@ -1,45 +1,48 @@
-//! `Lineage`: the founding of a history, and its relations to other foundings. Each marker and each snapshot repeats it.
+//! `Lineage`: the incarnation of a history, and its relations to other incarnations. Each marker and each snapshot
+//! repeats it.
 //!
 //! ```text
-//! founding id u64 | count u8 | ancestors ... | count u8 | overruled ids u64 ...
+//! incarnation id u64 | count u8 | ancestors ... | count u8 | overruled ids u64 ...
 //! ```
 //! Both lists are left out if they are empty, and so is everything if there is no id. Earlier releases stop reading
 //! before the id or after it, and drop the rest from the markers and snapshots that they write.
 
 use alloc::vec::Vec;
 use quorate_types::codec::{DecodeError, Reader};
-use quorate_types::{FoundingId, TimelineId, Zxid};
+use quorate_types::{IncarnationId, TimelineId, Zxid};
 
-/// Maximum length of each list in a lineage or a provenance, beyond which the oldest entry is dropped. Only an action
-/// of an operator adds an entry.
+/// The maximum length of each list of incarnations or timelines that a server stores or announces. Beyond it, the
+/// oldest entry is dropped. A small number is enough, because only an operator's recovery or restore adds an entry.
 const ENTRIES_MAX: usize = 16;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Lineage {
-    pub founding_id: Option<FoundingId>,
+    pub incarnation_id: Option<IncarnationId>,
     /// The histories from which operators have recovered this one, oldest first.
     pub ancestors: Vec<Ancestor>,
-    /// The recoveries from this history that a serving majority has overruled: see `recovery`.
-    pub overruled: Vec<FoundingId>,
+    /// The incarnations that an operator has forked from this history by mistake, while a majority was still serving
+    /// it. Their servers have to halt: see `forced_recovery`.
+    pub overruled: Vec<IncarnationId>,
 }
 
-/// A history as it was when an operator recovered a disk with it.
+/// The history from which an operator has forked a new incarnation with `quorate recover`, and the point of that fork.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ancestor {
-    pub founding_id: Option<FoundingId>,
-    /// Identifies the history on disks that lack its founding id.
+    pub incarnation_id: Option<IncarnationId>,
+    /// A second random id of the old history, which is part of its state, and changes only with a restore. It
+    /// identifies a disk from an earlier release, which has no incarnation id.
     pub timeline: Option<TimelineId>,
     /// The last record that the recovered disk had.
     pub zxid: Zxid,
 }
 
 impl Lineage {
-    /// The lineage of a new founding that begins with the state of this history at `zxid`, which has `timeline`.
+    /// The lineage of a new incarnation that begins with the state of this history at `zxid`, which has `timeline`.
     #[must_use]
-    pub fn recovered(&self, founding_id: FoundingId, timeline: Option<TimelineId>, zxid: Zxid) -> Lineage {
+    pub fn recovered(&self, incarnation_id: IncarnationId, timeline: Option<TimelineId>, zxid: Zxid) -> Lineage {
         let mut ancestors = self.ancestors.clone();
-        remember(&mut ancestors, Ancestor { founding_id: self.founding_id, timeline, zxid });
-        Lineage { founding_id: Some(founding_id), ancestors, overruled: Vec::new() }
+        remember(&mut ancestors, Ancestor { incarnation_id: self.incarnation_id, timeline, zxid });
+        Lineage { incarnation_id: Some(incarnation_id), ancestors, overruled: Vec::new() }
     }
 
     /// The zxid at which this history was last recovered.
@@ -48,9 +51,10 @@ impl Lineage {
         self.ancestors.last().map(|ancestor| ancestor.zxid)
     }
 
-    /// Takes the parts that a record has left out from the lineage before that record.
+    /// Completes the lineage of a record with that of the records `before` it. A record that an earlier release has
+    /// written lacks the id or the lists, which does not mean that they were removed.
     pub(crate) fn inherit(&mut self, before: &Lineage) {
-        self.founding_id = self.founding_id.or(before.founding_id);
+        self.incarnation_id = self.incarnation_id.or(before.incarnation_id);
         if self.ancestors.is_empty() {
             self.ancestors.clone_from(&before.ancestors);
         }
@@ -60,14 +64,14 @@ impl Lineage {
     }
 
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
-        let Some(founding_id) = self.founding_id else { return };
-        out.extend(founding_id.0.to_le_bytes());
+        let Some(incarnation_id) = self.incarnation_id else { return };
+        out.extend(incarnation_id.0.to_le_bytes());
         if self.ancestors.is_empty() && self.overruled.is_empty() {
             return;
         }
         out.push(self.ancestors.len() as u8);
         for ancestor in &self.ancestors {
-            put_optional(out, ancestor.founding_id.map(|id| id.0));
+            put_optional(out, ancestor.incarnation_id.map(|id| id.0));
             put_optional(out, ancestor.timeline.map(|id| id.0));
             out.extend(ancestor.zxid.0.to_le_bytes());
         }
@@ -80,18 +84,18 @@ impl Lineage {
     pub(crate) fn decode(reader: &mut Reader) -> Result<Lineage, DecodeError> {
         let mut lineage = Lineage::default();
         if reader.remaining() > 0 {
-            lineage.founding_id = Some(FoundingId(reader.u64()?));
+            lineage.incarnation_id = Some(IncarnationId(reader.u64()?));
         }
         if reader.remaining() == 0 {
             return Ok(lineage);
         }
         for _ in 0..reader.u8()? {
-            let founding_id = read_optional(reader)?.map(FoundingId);
+            let incarnation_id = read_optional(reader)?.map(IncarnationId);
             let timeline = read_optional(reader)?.map(TimelineId);
-            lineage.ancestors.push(Ancestor { founding_id, timeline, zxid: reader.zxid()? });
+            lineage.ancestors.push(Ancestor { incarnation_id, timeline, zxid: reader.zxid()? });
         }
         for _ in 0..reader.u8()? {
-            lineage.overruled.push(FoundingId(reader.u64()?));
+            lineage.overruled.push(IncarnationId(reader.u64()?));
         }
         Ok(lineage)
     }
@@ -135,7 +139,7 @@ mod tests {
     #[test]
     fn history_without_recoveries_has_the_format_of_earlier_releases() {
         assert_eq!(encoded(&Lineage::default()), []);
-        let founded = Lineage { founding_id: Some(FoundingId(7)), ..Lineage::default() };
+        let founded = Lineage { incarnation_id: Some(IncarnationId(7)), ..Lineage::default() };
         assert_eq!(encoded(&founded), 7_u64.to_le_bytes());
     }
 
@@ -144,8 +148,8 @@ mod tests {
         let mut lineage = Lineage::default();
         for number in 1..=300 {
             let timeline = (number % 2 == 0).then_some(TimelineId(number));
-            lineage = lineage.recovered(FoundingId(number), timeline, Zxid(number));
-            lineage.overruled.push(FoundingId(0));
+            lineage = lineage.recovered(IncarnationId(number), timeline, Zxid(number));
+            lineage.overruled.push(IncarnationId(0));
             assert_eq!(Lineage::decode(&mut Reader::new(encoded(&lineage).into())).as_ref(), Ok(&lineage));
         }
         assert_eq!(lineage.ancestors.len(), ENTRIES_MAX);

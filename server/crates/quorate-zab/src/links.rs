@@ -40,7 +40,8 @@ struct Peer {
     has_leader: bool,
     /// When the server was sent the oldest notification that it has not answered.
     asked_ms: Option<u64>,
-    /// The last contact, if a connection was ended because of the server's silence, and it has not been heard since.
+    /// The time of the last heartbeat, if a connection was ended because of the server's silence, and it has not been
+    /// heard since.
     given_up_ms: Option<u64>,
 }
 

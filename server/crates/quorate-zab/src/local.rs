@@ -5,12 +5,14 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use quorate_types::{
-    Epoch, Features, FoundingId, Frame, FrameKind, LogPosition, Member, Members, Role, ServerId, TimelineId, Zxid,
+    Epoch, Features, Frame, FrameKind, IncarnationId, LogPosition, Member, Members, Role, ServerId, TimelineId, Zxid,
 };
 
 use crate::ahead_of_disk::AheadOfDisk;
 use crate::config::Config;
 use crate::disk_queue::{DiskOp, DiskQueue};
+use crate::failure_detector::FailureDetector;
+use crate::fsync_latency::FsyncLatency;
 use crate::history::History;
 use crate::input::SnapshotBase;
 use crate::join_attempts::JoinAttempts;
@@ -18,8 +20,6 @@ use crate::lineage::remember;
 use crate::links::Links;
 use crate::message::{ConnectionId, Digest, Message, Notification, Vote, VotingStatus};
 use crate::output::{Output, PeerOutput, Promise};
-use crate::pace::Pace;
-use crate::patience::Patience;
 use crate::peer_configs::PeerConfigs;
 use crate::provenance::Provenance;
 use crate::quorum::Configs;
@@ -33,8 +33,8 @@ pub(crate) struct Local {
     pub(crate) config: Config,
     pub(crate) now_ms: u64,
     pub(crate) started_ms: u64,
-    /// The end of the wait after the process was last frozen: see `recovery`.
-    pub(crate) thaws_at_ms: u64,
+    /// The end of the wait after the process was last frozen: see `forced_recovery`.
+    pub(crate) freeze_grace_until_ms: u64,
     /// The last promise, durable or not.
     pub(crate) promise: Promise,
     pub(crate) voting_status: VotingStatus,
@@ -49,7 +49,7 @@ pub(crate) struct Local {
     pub(crate) reported_members: BTreeMap<ServerId, Member>,
     pub(crate) disk_queue: DiskQueue,
     /// How long this server's disk takes.
-    pub(crate) disk_pace: Pace,
+    pub(crate) fsync_latency: FsyncLatency,
     pub(crate) ahead_of_disk: AheadOfDisk,
     /// The last durable record.
     pub(crate) durable: Zxid,
@@ -75,7 +75,7 @@ pub(crate) struct Local {
     pub(crate) timelines: Vec<TimelineId>,
     /// The recoveries of which this process has heard while it served, or that another member has overruled. Its next
     /// marker records them.
-    pub(crate) overruled: Vec<FoundingId>,
+    pub(crate) overruled: Vec<IncarnationId>,
     /// The newest record whose copy in memory was found damaged.
     pub(crate) damaged_record: Option<Zxid>,
     /// The replica knows an established leader: this server, or the server that it follows. Set when
@@ -93,7 +93,7 @@ pub(crate) struct Local {
     pub(crate) has_met_quorum: bool,
     pub(crate) links: Links,
     pub(crate) support: Support,
-    pub(crate) patience: Patience,
+    pub(crate) failure_detector: FailureDetector,
 }
 
 impl Local {
@@ -117,10 +117,11 @@ impl Local {
         self.voting_status == VotingStatus::Voter
     }
 
-    /// The digest for a learner. One that knows no polls gets none: it would discard its data on this server's word.
+    /// The digest for a learner. One that knows no checksum votes gets none: it would discard its data on this server's
+    /// word.
     pub(crate) fn digest_for(&self, learner: ServerId) -> Digest {
-        let knows_polls = self.links.features(learner).is_some_and(|known| known.contains(Features::POLLS));
-        if knows_polls { self.digest } else { Digest::default() }
+        let knows_votes = self.links.features(learner).is_some_and(|known| known.contains(Features::CHECKSUM_VOTES));
+        if knows_votes { self.digest } else { Digest::default() }
     }
 
     /// Whether this server has never promised or logged anything. `false` if its disk is known to have lost data.
@@ -137,7 +138,7 @@ impl Local {
 
     /// When `server` has to answer this server's notifications; `None` if it has.
     pub(crate) fn answer_due_ms(&self, server: ServerId) -> Option<u64> {
-        Some(self.links.asked_ms(server)? + self.patience.answer_ms(server))
+        Some(self.links.asked_ms(server)? + self.failure_detector.answer_timeout_ms(server))
     }
 
     /// Notes that this server followed `leader`, which failed before it had an epoch.
@@ -165,7 +166,7 @@ impl Local {
         self.join_attempts.is_paused(leader, self.now_ms)
     }
 
-    /// Whether this server must not help a leader to a quorum now, not even itself: see `recovery`.
+    /// Whether this server must not help a leader to a quorum now, not even itself: see `forced_recovery`.
     pub(crate) fn withholds_vote(&self) -> bool {
         self.awaits_announcements() || self.defers_to().is_some() || self.awaits_overruling()
     }
@@ -229,7 +230,7 @@ impl Local {
     /// Replaces the log by a received snapshot.
     pub(crate) fn install(&mut self, base: SnapshotBase, out: &mut Vec<Output>) {
         let position = base.position;
-        // Not part of the disk's pace: most of the time goes into loading the state.
+        // Not part of the fsync latency: most of the time goes into loading the state.
         let token = self.disk_queue.submit(DiskOp::Installation(Box::new(base)));
         out.push(Output::InstallSnapshot { token, base: position });
     }
@@ -241,7 +242,7 @@ impl Local {
     }
 
     fn submit(&mut self, op: DiskOp) -> u64 {
-        self.disk_pace.begin(self.now_ms);
+        self.fsync_latency.begin(self.now_ms);
         self.disk_queue.submit(op)
     }
 
@@ -258,7 +259,7 @@ impl Local {
                 DiskOp::Installation(base) => self.on_installed(&base, out),
             }
         }
-        self.disk_pace.end(self.now_ms, !self.disk_queue.is_idle());
+        self.fsync_latency.end(self.now_ms, !self.disk_queue.is_idle());
     }
 
     fn on_readmitted(&mut self, out: &mut Vec<Output>) {
@@ -462,9 +463,9 @@ impl Local {
     }
 
     /// The payload of this leader's marker: the leader's id in the first byte, then the active configurations.
-    pub(crate) fn marker_payload(&self, founding_id: Option<FoundingId>) -> Bytes {
+    pub(crate) fn marker_payload(&self, incarnation_id: Option<IncarnationId>) -> Bytes {
         let mut lineage = self.configs.lineage().clone();
-        lineage.founding_id = lineage.founding_id.or(founding_id);
+        lineage.incarnation_id = lineage.incarnation_id.or(incarnation_id);
         for recovery in &self.overruled {
             remember(&mut lineage.overruled, *recovery);
         }

@@ -184,8 +184,8 @@ pub enum Message {
         /// Includes every write that was acknowledged to any client before the reads arrived.
         zxid: Zxid,
     },
-    /// Transfers leadership: `target` begins discovery, and all other servers follow it without an election. If `target`
-    /// has no plan yet, it is asked to lend its log: see [`quorate_types::Features::LOG_LOANS`].
+    /// Transfers leadership: `target` begins discovery, and all other servers follow it without an election. If
+    /// `target` has no plan yet, it is asked to send its log: see [`quorate_types::Features::LOG_RECOVERY`].
     Handoff {
         epoch: Epoch,
         /// Has every record that this leader has proposed, or a later log.

@@ -117,8 +117,8 @@ pub enum Halt {
     },
     /// This server ran as an ensemble of one, and `server` has a different history.
     OtherHistory { server: ServerId },
-    /// A quorum of the members has a history from another founding than this server's.
-    OtherFounding,
+    /// A quorum of the members has a history from another incarnation than this server's.
+    OtherIncarnation,
     /// An operator has recovered this server, but the majority of its old history goes on.
     Overruled { recovered_at: Zxid },
     /// A quorum has a history that an operator has recovered from this server's history, which ends at `last`.

@@ -5,7 +5,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use quorate_types::codec::{DecodeError, Reader};
-use quorate_types::{FoundingId, Frame, FrameKind, Member, Members, ServerId, Zxid};
+use quorate_types::{Frame, FrameKind, IncarnationId, Member, Members, ServerId, Zxid};
 
 use crate::lineage::Lineage;
 
@@ -40,10 +40,10 @@ impl Configs {
         Configs { active: vec![members], lineage: Lineage::default() }
     }
 
-    /// The ensemble to which these configurations belong: see `founding`.
+    /// The ensemble to which these configurations belong: see `incarnation`.
     #[must_use]
-    pub fn founding_id(&self) -> Option<FoundingId> {
-        self.lineage.founding_id
+    pub fn incarnation_id(&self) -> Option<IncarnationId> {
+        self.lineage.incarnation_id
     }
 
     #[must_use]
@@ -176,7 +176,7 @@ mod tests {
     fn joint(old: &[u8], new: &[u8]) -> Configs {
         let members = |ids: &[u8]| Members::founding(ids.iter().map(|id| ServerId(*id)));
         let active = [old, new].into_iter().filter(|ids| !ids.is_empty()).map(members).collect();
-        Configs { active, lineage: Lineage { founding_id: Some(FoundingId(7)), ..Lineage::default() } }
+        Configs { active, lineage: Lineage { incarnation_id: Some(IncarnationId(7)), ..Lineage::default() } }
     }
 
     #[test]

@@ -52,7 +52,7 @@ impl Zab {
         leader.begin_epoch_above(epoch, &mut self.local, out);
     }
 
-    /// Sends the leader's replica a report of faster links, even while this server synchronizes: on a thin link, that
+    /// Sends the leader's replica a report of faster links, even while this server synchronizes: on a slow link, that
     /// takes as long as the write that it waits for.
     pub fn report_faster_links(&mut self, payload: Bytes, out: &mut Vec<Output>) {
         if let State::Following(follower) = &self.state
@@ -99,8 +99,8 @@ impl Zab {
         }
     }
 
-    /// Begins to transfer leadership to `target`, or to the voter that can take over soonest. Returns the target. If the
-    /// target does not catch up in time, this server continues to lead.
+    /// Begins to transfer leadership to `target`, or to the voter that can take over soonest. Returns the target. If
+    /// the target does not catch up in time, this server continues to lead.
     ///
     /// # Errors
     /// [`NotTransferred`]; nothing has changed.
@@ -152,9 +152,9 @@ impl Zab {
         }
     }
 
-    /// Limits the size of the committed records that are delivered before they are durable on this server's own disk; the
-    /// last of them can exceed the limit. By default there is none. The log must have room for these records: only a
-    /// snapshot frees space on a full disk, and a snapshot of a later state than the end of the log is of no use.
+    /// Limits the size of the committed records that are delivered before they are durable on this server's own disk;
+    /// the last of them can exceed the limit. By default there is none. The log must have room for these records: only
+    /// a snapshot frees space on a full disk, and a snapshot of a later state than the end of the log is of no use.
     pub fn set_bytes_ahead_max(&mut self, bytes_max: u64) {
         self.local.ahead_of_disk.bytes_max = bytes_max;
     }
@@ -164,7 +164,7 @@ impl Zab {
         self.local.digest = digest;
     }
 
-    /// Notes a timeline that this server's state has or had: see `founding`.
+    /// Notes a timeline that this server's state has or had: see `incarnation`.
     pub fn note_timeline(&mut self, timeline: TimelineId) {
         remember(&mut self.local.timelines, timeline);
     }

@@ -95,11 +95,11 @@ impl Zab {
     /// How long this server's disk took for its last operations, or has taken for the present ones if that is longer.
     #[must_use]
     pub fn disk_ms(&self) -> u64 {
-        self.local.disk_pace.ms(self.local.now_ms)
+        self.local.fsync_latency.ms(self.local.now_ms)
     }
 
-    /// For how long the leader has been silent; on a leader, a quorum. Without a leader: how long that had been the case
-    /// when the last one was lost.
+    /// For how long the leader has been silent; on a leader, a quorum. Without a leader: how long that had been the
+    /// case when the last one was lost.
     #[must_use]
     pub fn silence_ms(&self) -> u64 {
         match &self.state {
@@ -118,7 +118,7 @@ impl Zab {
     /// The longest present limit of silence for any voter.
     #[must_use]
     pub fn silence_limit_ms(&self) -> u64 {
-        self.local.configs.voters().map(|voter| self.local.patience.limit_ms(voter)).max().unwrap_or(0)
+        self.local.configs.voters().map(|voter| self.local.failure_detector.timeout_ms(voter)).max().unwrap_or(0)
     }
 
     /// Whether a quorum has agreed on a history since this process started. That history has every record that was

@@ -5,7 +5,7 @@
 //! member: in the middle of an update, that member may well go back to its earlier release.
 
 use alloc::collections::{BTreeMap, BTreeSet};
-use quorate_types::{Features, FoundingId, ServerId};
+use quorate_types::{Features, IncarnationId, ServerId};
 
 use crate::quorum::Configs;
 
@@ -15,7 +15,7 @@ pub struct RememberedFeatures {
     pub features: Features,
     /// The other members of that time, without those that were removed since.
     pub members: BTreeSet<ServerId>,
-    pub founding_id: Option<FoundingId>,
+    pub incarnation_id: Option<IncarnationId>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -48,10 +48,10 @@ impl Support {
         let earlier = self.remembered.take();
         let Some(configs) = configs else { return };
         let members: BTreeSet<ServerId> = configs.servers().into_keys().filter(|server| *server != me).collect();
-        let founding_id = configs.founding_id();
+        let incarnation_id = configs.incarnation_id();
         self.remembered = match members.is_subset(&self.linked) {
-            true => Some(RememberedFeatures { features: Features::ALL, members, founding_id }),
-            false => earlier.filter(|earlier| earlier.founding_id == founding_id),
+            true => Some(RememberedFeatures { features: Features::ALL, members, incarnation_id }),
+            false => earlier.filter(|earlier| earlier.incarnation_id == incarnation_id),
         };
         let Some(RememberedFeatures { features, members, .. }) = &mut self.remembered else { return };
         members.retain(|server| configs.is_member(*server));

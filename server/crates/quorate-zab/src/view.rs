@@ -50,7 +50,7 @@ impl Zab {
         reported_members.keys().flat_map(links_of).collect()
     }
 
-    /// The members whose histories were last seen to be from another founding.
+    /// The members whose histories were last seen to be from another incarnation.
     #[must_use]
     pub fn foreign_members(&self) -> Vec<ServerId> {
         self.local.foreign_members()
@@ -79,7 +79,8 @@ impl Zab {
         self.local.join_attempts.reported()
     }
 
-    /// The newest record that this server, as a leader, had to read from its log because the copy in memory was damaged.
+    /// The newest record that this server, as a leader, had to read from its log because the copy in memory was
+    /// damaged.
     #[must_use]
     pub fn damaged_record(&self) -> Option<Zxid> {
         self.local.damaged_record

@@ -9,7 +9,9 @@ use crate::ahead_of_disk::AheadOfDisk;
 use crate::config::Config;
 use crate::disk_queue::DiskQueue;
 use crate::election::Election;
+use crate::failure_detector::FailureDetector;
 use crate::following::Follower;
+use crate::fsync_latency::FsyncLatency;
 use crate::history::History;
 use crate::input::{Input, Origin};
 use crate::join_attempts::JoinAttempts;
@@ -18,8 +20,6 @@ use crate::links::{FollowerInfo, Links};
 use crate::local::{LeaderView, Local};
 use crate::message::{ConnectionId, Digest, Message, Notification, Refusal, VotingStatus};
 use crate::output::{Halt, Output, Promise};
-use crate::pace::Pace;
-use crate::patience::Patience;
 use crate::peer_configs::PeerConfigs;
 use crate::provenance::Provenance;
 use crate::support::Support;
@@ -82,8 +82,8 @@ pub(crate) enum State {
 pub(crate) enum Transition {
     Look,
     Lead,
-    /// Lead only to lend the log to this server: see `leading/loan`.
-    Lend(ServerId),
+    /// Lead only until this other server has copied the log: see `leading/log_recovery`.
+    ServeLog(ServerId),
     Follow(ServerId),
     Halt(Halt),
 }
@@ -100,7 +100,7 @@ impl Zab {
         let mut local = Local {
             now_ms: 0,
             started_ms: 0,
-            thaws_at_ms: 0,
+            freeze_grace_until_ms: 0,
             promise,
             voting_status,
             may_bootstrap,
@@ -108,7 +108,7 @@ impl Zab {
             peer_configs: PeerConfigs::default(),
             reported_members: BTreeMap::new(),
             disk_queue: DiskQueue::new(),
-            disk_pace: Pace::default(),
+            fsync_latency: FsyncLatency::default(),
             ahead_of_disk: AheadOfDisk::new(u64::MAX),
             durable: last,
             commit: commit.min(last).max(history.delivered()),
@@ -131,7 +131,7 @@ impl Zab {
             damaged_record: None,
             links: Links::default(),
             support: Support::default(),
-            patience: Patience::new(config.timing),
+            failure_detector: FailureDetector::new(config.timing),
             history,
             config,
         };
@@ -197,7 +197,7 @@ impl Zab {
                 None
             }
             Input::RoundTrip { peer, ms } => {
-                self.local.patience.record_round_trip(peer, ms, self.local.now_ms);
+                self.local.failure_detector.record_round_trip(peer, ms, self.local.now_ms);
                 None
             }
             Input::Announced { peer, features } => {
@@ -253,7 +253,7 @@ impl Zab {
     }
 
     fn tick(&mut self, out: &mut Vec<Output>) -> Option<Transition> {
-        self.local.patience.tick(self.local.now_ms);
+        self.local.failure_detector.tick(self.local.now_ms);
         self.local.overrule_recoveries_if_serving();
         if let Some(until_ms) = self.local.now_ms.checked_sub(self.local.config.timing.learner_wait_ms) {
             for (connection, ..) in self.local.links.take_parked(until_ms) {
@@ -315,7 +315,7 @@ impl Zab {
         out: &mut Vec<Output>,
     ) -> Option<Transition> {
         if let Some(recovered_at) = self.local.provenance.lineage.recovered_at()
-            && notification.provenance.lineage.founding_id.is_none()
+            && notification.provenance.lineage.incarnation_id.is_none()
             && self.local.yields_to(from, &notification)
         {
             // Each copy of a recovered history has its id, so this leader would replace the recovered data.
@@ -325,7 +325,7 @@ impl Zab {
         let both_lead = notification.role == Role::Leading && matches!(self.state, State::Leading(_));
         let needs_answer = !notification.is_answer && (notification.role == Role::Looking || both_lead);
         if let Some(since_ms) = self.local.links.set_notification(from, notification.clone()) {
-            self.local.patience.record_silence(from, since_ms);
+            self.local.failure_detector.record_silence(from, since_ms);
         }
         match &mut self.state {
             State::Looking(_) if self.local.has_other_history(&notification) => {
@@ -356,7 +356,7 @@ impl Zab {
             return Some(Transition::Halt(halt));
         }
         self.local.overrule_recoveries_if_serving();
-        let transition = self.on_notification(from, self.local.without_standing(notification), out);
+        let transition = self.on_notification(from, self.local.without_influence(notification), out);
         let must_step_back = match self.state {
             State::Leading(_) => self.local.defers_to().is_some() || self.local.awaits_overruling(),
             // A server that defers may go on joining a leader that has a quorum without it.
@@ -461,7 +461,7 @@ impl Zab {
             next = match transition {
                 Transition::Look => self.look(out),
                 Transition::Lead => self.lead(None, out),
-                Transition::Lend(borrower) => self.lead(Some(borrower), out),
+                Transition::ServeLog(log_target) => self.lead(Some(log_target), out),
                 Transition::Follow(leader) => self.follow(leader, out),
                 Transition::Halt(halt) => {
                     out.push(Output::Halt(halt));
@@ -520,11 +520,11 @@ impl Zab {
         transition
     }
 
-    fn lead(&mut self, borrower: Option<ServerId>, out: &mut Vec<Output>) -> Option<Transition> {
+    fn lead(&mut self, log_target: Option<ServerId>, out: &mut Vec<Output>) -> Option<Transition> {
         if !self.local.may_lead() {
             return Some(Transition::Look);
         }
-        let (leader, transition) = Leader::new(borrower, &mut self.local, out);
+        let (leader, transition) = Leader::new(log_target, &mut self.local, out);
         self.state = State::Leading(leader);
         self.announce(out);
         transition

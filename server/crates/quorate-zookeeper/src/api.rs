@@ -13,7 +13,7 @@ use quorate_net::connections::connection::Connection;
 use quorate_net::connections::listener;
 use quorate_net::connections::poll_when_woken::PollWhenWoken;
 use quorate_net::connections::time_shared;
-use quorate_net::flow::FLOOR_BYTES;
+use quorate_net::flow::UNMETERED_BYTES;
 use quorate_net::log_rate_limiter::LogRateLimiter;
 use quorate_net::tls::io::Io;
 use quorate_net::tls::{Acceptor, accept_if_required, subject};
@@ -345,7 +345,9 @@ impl ApiState {
             tokio::select! {
                 biased;
                 admission = &mut admitted => return Some(admission),
-                read = io.read_buf(received), if received.len() < FLOOR_BYTES => read.ok().filter(|bytes| *bytes > 0)?,
+                read = io.read_buf(received), if received.len() < UNMETERED_BYTES => {
+                    read.ok().filter(|bytes| *bytes > 0)?
+                }
             };
         }
     }

@@ -61,8 +61,8 @@ const SLICE_BATCHES: usize = 4;
 /// Capacity that an empty queue keeps.
 const IDLE_CAPACITY: usize = 8;
 
-/// Age of the first unanswered request from which a connection notices that its client has gone, in milliseconds. Before,
-/// the requests that it has sent are processed.
+/// Age of the first unanswered request from which a connection notices that its client has gone, in milliseconds.
+/// Before, the requests that it has sent are processed.
 const READ_AHEAD_MS: u64 = 1_000;
 
 pub(super) struct ClientConnection<I> {
@@ -271,7 +271,7 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
 
     /// Waits until the client has read nothing for as long as TCP allows other clients, and for its session's timeout.
     fn poll_pause_elapsed(&mut self, has_read: bool, cx: &mut Context<'_>) -> Poll<()> {
-        if self.unsent.owed_bytes() == 0 && !self.is_finished() {
+        if self.unsent.backlog_bytes() == 0 && !self.is_finished() {
             self.pause_timeout = None;
             return Poll::Pending;
         }
@@ -281,7 +281,7 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
 
     /// Notes who waits for whom.
     fn settle(&mut self, buffers: &mut Buffers, cx: &mut Context<'_>) {
-        self.received.settle(Tag(self.first_tag), self.unsent.owed_bytes());
+        self.received.settle(Tag(self.first_tag), self.unsent.backlog_bytes());
         self.poll_delay(&mut buffers.output, cx);
     }
 
@@ -328,9 +328,9 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
         }
     }
 
-    /// Notices when a client disconnects while its requests wait for long, because of the rate limits of a tenant, or of a
-    /// disk that hangs. Without this check, the waiting requests would keep the session of the disconnected client alive,
-    /// and its connection would count among those of its address.
+    /// Notices when a client disconnects while its requests wait for long, because of the rate limits of a tenant, or
+    /// of a disk that hangs. Without this check, the waiting requests would keep the session of the disconnected client
+    /// alive, and its connection would count among those of its address.
     fn read_ahead(&mut self, read: &mut [u8], cx: &mut Context<'_>) -> Outcome {
         let now_ms = self.api.handles.published.now_ms();
         let is_old = |first: &PendingRequest| now_ms >= first.received_ms + READ_AHEAD_MS;
@@ -517,14 +517,14 @@ impl<I: AsyncRead + AsyncWrite + Unpin> Future for ClientConnection<I> {
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
         let this = self.get_mut();
         let was_unheard = this.is_unheard();
-        let owed_before = this.unsent.owed_bytes();
+        let backlog_before = this.unsent.backlog_bytes();
         let outcome = Buffers::with(|buffers| {
             let outcome = this.run(buffers, cx);
             buffers.output.clear();
             outcome
         });
         let has_received = this.stats.received > 0 || was_unheard || this.is_unheard();
-        let has_read = this.stats.sent > 0 || this.unsent.owed_bytes() != owed_before;
+        let has_read = this.stats.sent > 0 || this.unsent.backlog_bytes() != backlog_before;
         if this.stats != ConnectionStats::default() {
             this.registration.update(&std::mem::take(&mut this.stats), this.pending.len());
         }

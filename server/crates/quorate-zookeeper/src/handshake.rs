@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use bytes::{Bytes, BytesMut};
 use quorate_jute::{ConnectRequest, ConnectResponse, frame};
 use quorate_net::connections::connection::Connection;
-use quorate_net::flow::FLOOR_BYTES;
+use quorate_net::flow::UNMETERED_BYTES;
 use quorate_replica::{Delivery, Order};
 use quorate_runtime::inbox::{DeliveryReceiver, RequestSender};
 use quorate_runtime::poll_sender::PollSender;
@@ -42,8 +42,9 @@ pub(super) async fn read_first_message(
     io: &mut (impl AsyncRead + AsyncWrite + Unpin),
     api: &ApiState,
 ) -> Option<FirstMessage> {
-    // A `ConnectRequest` has less than 100 bytes. The connection has no account yet, so it gets only the floor.
-    let bytes_max = api.config.message_bytes_max.min(FLOOR_BYTES);
+    // A `ConnectRequest` has less than 100 bytes. The connection has no account yet, so it gets only the unmetered
+    // allowance.
+    let bytes_max = api.config.message_bytes_max.min(UNMETERED_BYTES);
     let mut received = BytesMut::new();
     loop {
         // The letters of a word cannot be the length of a message: that would be more than a billion bytes.

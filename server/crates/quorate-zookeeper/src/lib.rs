@@ -6,7 +6,7 @@
 //!   client_connection ─ a connection after its handshake: requests in, replies and notifications out
 //!     request ──── a request -> an operation of the replica, or an immediate reply
 //!     response ─── the replica's reply -> a response
-//!     receive_buffer, send_buffer ─ the bytes on their way, and their room in the server's pool
+//!     receive_buffer, send_buffer ─ the bytes on their way, and their reservations in the server's pool
 //!     identity ─── authentication with ZooKeeper's schemes
 //!     credentials ─ authentication with tokens, and the scopes and the tenant of a client
 //!     reconfiguration ─ the only request that needs several operations
@@ -23,7 +23,6 @@
 mod api;
 mod background;
 mod buffers;
-mod claim;
 mod client_connection;
 pub mod commands;
 mod config;
@@ -38,6 +37,7 @@ mod receive_buffer;
 mod reconfiguration;
 mod reports;
 mod request;
+mod reservation_wait;
 mod response;
 mod send_buffer;
 

@@ -3,7 +3,7 @@
 use bytes::{BufMut, Bytes, BytesMut};
 use quorate_jute::frame::LENGTH_BYTES;
 use quorate_jute::writer::Put;
-use quorate_net::flow::PIECE_BYTES;
+use quorate_net::flow::CHUNK_BYTES;
 use quorate_types::{Names, SHARED_VALUE_BYTES};
 
 #[derive(Default)]
@@ -60,7 +60,7 @@ impl Output {
 
     pub(super) fn put_names(&mut self, names: Names) {
         self.encoded.put_count(Some(names.len()));
-        if names.bytes() <= PIECE_BYTES {
+        if names.bytes() <= CHUNK_BYTES {
             return names.iter().for_each(|name| self.encoded.put_text(name.into()));
         }
         let separators = names.len() - 1;
@@ -79,20 +79,20 @@ impl Part {
 }
 
 impl NamePieces {
-    /// Encodes at most [`PIECE_BYTES`]. A piece can end within a name, which may be much longer than that.
-    pub(super) fn next_piece(&mut self) -> Bytes {
-        let mut piece = BytesMut::with_capacity(PIECE_BYTES);
+    /// Encodes at most [`CHUNK_BYTES`]. A chunk can end within a name, which may be much longer than that.
+    pub(super) fn next_chunk(&mut self) -> Bytes {
+        let mut chunk = BytesMut::with_capacity(CHUNK_BYTES);
         let (index, offset) = &mut self.next;
         'full: for part in self.names.parts().skip(*index).map(str::as_bytes) {
             for name in part[*offset..].split(|byte| *byte == b'/') {
-                if piece.len() + LENGTH_BYTES >= PIECE_BYTES {
+                if chunk.len() + LENGTH_BYTES >= CHUNK_BYTES {
                     break 'full;
                 }
                 if matches!(part[..*offset], [] | [.., b'/']) {
-                    piece.put_count(Some(name.len()));
+                    chunk.put_count(Some(name.len()));
                 }
-                let taken = name.len().min(PIECE_BYTES - piece.len());
-                piece.extend_from_slice(&name[..taken]);
+                let taken = name.len().min(CHUNK_BYTES - chunk.len());
+                chunk.extend_from_slice(&name[..taken]);
                 *offset += taken;
                 if taken < name.len() {
                     break 'full;
@@ -101,7 +101,7 @@ impl NamePieces {
             }
             (*index, *offset) = (*index + 1, 0);
         }
-        self.left_bytes -= piece.len();
-        piece.freeze()
+        self.left_bytes -= chunk.len();
+        chunk.freeze()
     }
 }

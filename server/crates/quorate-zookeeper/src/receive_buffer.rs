@@ -1,7 +1,7 @@
 //! `ReceiveBuffer`: the received bytes of a connection that are not processed yet.
 //!
-//! A message above the floor is *large*. No more than the floor of it is read until it has room for its whole length.
-//! It is a batch of its own, and keeps its room until it is answered.
+//! A message above the unmetered allowance is *large*. No more than the allowance is read of it until its whole length
+//! is reserved. It is a batch of its own, and keeps its reservation until it is answered.
 
 use std::collections::VecDeque;
 use std::io;
@@ -10,12 +10,12 @@ use std::task::{Context, Poll, ready};
 
 use bytes::{Bytes, BytesMut};
 use quorate_jute::frame::{self, BadLength};
-use quorate_net::flow::{Account, Direction, FLOOR_BYTES, Owed, Room};
+use quorate_net::flow::{Account, Backlog, Direction, Reservation, UNMETERED_BYTES};
 use quorate_types::Tag;
 use tokio::io::{AsyncRead, ReadBuf};
 
 use crate::buffers::READ_BYTES;
-use crate::claim::Claim;
+use crate::reservation_wait::ReservationWait;
 
 /// Maximum number of messages that are processed at once.
 pub(super) const BATCH_MAX: usize = 1_024;
@@ -28,22 +28,31 @@ pub(super) struct ReceiveBuffer {
     bytes: BytesMut,
     message_bytes_max: usize,
     account: Account,
-    owed: Owed,
-    claim: Claim,
+    backlog: Backlog,
+    wait: ReservationWait,
     /// Of the first message, if it is large.
-    room: Option<Room>,
+    reservation: Option<Reservation>,
     /// Of the large requests that have no reply yet.
-    unanswered: VecDeque<(Tag, Room)>,
+    unanswered: VecDeque<(Tag, Reservation)>,
 }
 
 impl ReceiveBuffer {
     pub(super) fn new(bytes: BytesMut, message_bytes_max: usize, account: Account) -> ReceiveBuffer {
-        let (owed, claim, unanswered) = (account.owed(Direction::Arriving), Claim::default(), VecDeque::new());
-        ReceiveBuffer { bytes, message_bytes_max, account, owed, claim, room: None, unanswered }
+        let backlog = account.backlog(Direction::Inbound);
+        let wait = ReservationWait::default();
+        ReceiveBuffer {
+            bytes,
+            message_bytes_max,
+            account,
+            backlog,
+            wait,
+            reservation: None,
+            unanswered: VecDeque::new(),
+        }
     }
 
-    pub(super) fn waits_for_room(&self) -> bool {
-        self.claim.is_waiting()
+    pub(super) fn awaits_reservation(&self) -> bool {
+        self.wait.is_waiting()
     }
 
     pub(super) fn has_large_requests(&self) -> bool {
@@ -57,20 +66,22 @@ impl ReceiveBuffer {
         scratch: &mut [u8],
         cx: &mut Context<'_>,
     ) -> Poll<io::Result<()>> {
-        let Some(bytes) = self.size_at(0).filter(|bytes| *bytes > FLOOR_BYTES) else {
+        let Some(bytes) = self.size_at(0).filter(|bytes| *bytes > UNMETERED_BYTES) else {
             return self.poll_read_small(io, scratch, cx);
         };
-        if self.room.is_none() {
-            let claimed = ready!(self.claim.poll(cx, || self.account.claim(Direction::Arriving, bytes, 0)));
-            self.room = Some(claimed.map_err(io::Error::other)?);
+        if self.reservation.is_none() {
+            let reserved = ready!(self.wait.poll(cx, || self.account.reserve(Direction::Inbound, bytes, 0)));
+            self.reservation = Some(reserved.map_err(io::Error::other)?);
             let begun = std::mem::replace(&mut self.bytes, BytesMut::with_capacity(bytes));
             self.bytes.extend_from_slice(&begun);
         }
         let wanted = scratch.len().min(bytes - self.bytes.len());
-        self.poll_append(io, &mut scratch[..wanted], cx).map_ok(|read| self.account.moved(Direction::Arriving, read))
+        self.poll_append(io, &mut scratch[..wanted], cx)
+            .map_ok(|read| self.account.record_progress(Direction::Inbound, read))
     }
 
-    /// Reads what needs no room. It is pending without a waker if the buffer is full, or has begun a large message.
+    /// Reads what needs no reservation. It is pending without a waker if the buffer is full, or has begun a large
+    /// message.
     pub(super) fn poll_read_small(
         &mut self,
         io: &mut (impl AsyncRead + Unpin),
@@ -79,13 +90,13 @@ impl ReceiveBuffer {
     ) -> Poll<io::Result<()>> {
         let (before, mut next) = (self.bytes.len(), 0);
         while self.bytes.len() < READ_BYTES {
-            while let Some(bytes @ ..=FLOOR_BYTES) = self.size_at(next) {
+            while let Some(bytes @ ..=UNMETERED_BYTES) = self.size_at(next) {
                 next += bytes;
             }
             if self.bytes.len() >= next + frame::LENGTH_BYTES {
                 break;
             }
-            let wanted = next + FLOOR_BYTES - self.bytes.len();
+            let wanted = next + UNMETERED_BYTES - self.bytes.len();
             match self.poll_append(io, &mut scratch[..wanted], cx) {
                 Poll::Ready(Ok(read)) if read == wanted => {}
                 // The messages before the end of a connection are processed. The next read finds that end again.
@@ -133,8 +144,8 @@ impl ReceiveBuffer {
         if count == 0 {
             return frame::length(&self.bytes, self.message_bytes_max).map(|_| None);
         }
-        if let Some(room) = self.room.take() {
-            self.unanswered.push_back((tag, room));
+        if let Some(reservation) = self.reservation.take() {
+            self.unanswered.push_back((tag, reservation));
         }
         let rest = BytesMut::from(&self.bytes[end..]);
         self.bytes.truncate(end);
@@ -149,14 +160,14 @@ impl ReceiveBuffer {
         }
     }
 
-    /// Frees all room, because no further request will be processed or answered.
+    /// Frees all reservations, because no further request will be processed or answered.
     pub(super) fn clear(&mut self) {
         *self = ReceiveBuffer::new(BytesMut::new(), self.message_bytes_max, self.account.clone());
     }
 
-    /// Frees the room of the requests before `first_pending`, and notes what the rest of the room waits for.
+    /// Frees the reservations of the requests before `first_pending`, and notes what the other ones wait for.
     ///
-    /// No reply is seen while the client has `unsent_bytes` to take. So then it keeps only the room of requests that
+    /// No reply is seen while the client has `unsent_bytes` to take. So then it keeps only the memory of requests that
     /// the replica may not count yet.
     pub(super) fn settle(&mut self, first_pending: Tag, unsent_bytes: usize) {
         while self.unanswered.front().is_some_and(|(tag, _)| tag.0 < first_pending.0)
@@ -164,6 +175,6 @@ impl ReceiveBuffer {
         {
             self.unanswered.pop_front();
         }
-        self.owed.set(self.room.as_ref().map_or(0, |room| room.bytes() - self.bytes.len()));
+        self.backlog.set(self.reservation.as_ref().map_or(0, |reservation| reservation.bytes() - self.bytes.len()));
     }
 }

@@ -1,7 +1,7 @@
-//! `SendBuffer`: the rest of an [`Output`] that the socket has not taken at once. The client owes it.
+//! `SendBuffer`: the rest of an [`Output`] that the socket has not taken at once. It is the backlog of the client.
 //!
-//! Without TLS, a value goes from the tree's memory to the socket, so it needs no room and never waits. TLS and lists
-//! of names make a piece at a time, and claim room for it.
+//! Without TLS, a value goes from the tree's memory to the socket, so it needs no reservation and never waits. TLS and
+//! lists of names make a chunk at a time, and reserve memory for it.
 
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
@@ -9,11 +9,11 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
 use bytes::{Buf, Bytes};
-use quorate_net::flow::{Account, Direction, FLOOR_BYTES, Owed, Room, TRANSFER_BYTES};
+use quorate_net::flow::{Account, Backlog, Direction, Reservation, TRANSFER_BYTES, UNMETERED_BYTES};
 use tokio::io::AsyncWrite;
 
-use crate::claim::Claim;
 use crate::output::{Output, Part};
+use crate::reservation_wait::ReservationWait;
 
 /// Bytes of a large response that are written before other tasks get the thread.
 pub(super) const SLICE_BYTES: usize = 256 * 1024;
@@ -31,11 +31,11 @@ pub(super) struct SendBuffer {
 struct Unsent {
     parts: VecDeque<Part>,
     bytes: usize,
-    owed: Owed,
-    _encoded: Room,
-    /// `None` if there is room for a piece, or no need for it.
-    claim: Option<Claim>,
-    piece: Option<Room>,
+    backlog: Backlog,
+    _encoded: Reservation,
+    /// `None` if the memory for a chunk is reserved, or is not needed.
+    wait: Option<ReservationWait>,
+    chunk: Option<Reservation>,
 }
 
 impl SendBuffer {
@@ -48,9 +48,9 @@ impl SendBuffer {
     }
 
     /// The bytes that only wait for the client.
-    pub(super) fn owed_bytes(&self) -> usize {
+    pub(super) fn backlog_bytes(&self) -> usize {
         // TLS can still have bytes when there are none here.
-        self.unsent.as_ref().filter(|unsent| unsent.claim.is_none()).map_or(0, |unsent| unsent.bytes.max(1))
+        self.unsent.as_ref().filter(|unsent| unsent.wait.is_none()).map_or(0, |unsent| unsent.bytes.max(1))
     }
 
     /// Returns whether the socket has taken unsent bytes since the last call. Once its buffer is full, that shows that
@@ -72,7 +72,7 @@ impl SendBuffer {
                 && let Poll::Ready(bytes) = Pin::new(&mut *io).poll_write(cx, &output.encoded)?
             {
                 written = bytes;
-                self.account.moved(Direction::Leaving, written);
+                self.account.record_progress(Direction::Outbound, written);
             }
             if written < output.encoded.len() || Pin::new(&mut *io).poll_flush(cx)?.is_pending() {
                 self.keep(&output.encoded[written..], output.gaps.drain(..));
@@ -105,10 +105,10 @@ impl SendBuffer {
         self.unsent = Some(Box::new(Unsent {
             bytes: parts.iter().map(Part::len).sum(),
             parts,
-            owed: self.account.owed(Direction::Leaving),
-            _encoded: self.account.charge(Direction::Leaving, encoded.len()),
-            claim: (copied_bytes > FLOOR_BYTES).then(Claim::default),
-            piece: None,
+            backlog: self.account.backlog(Direction::Outbound),
+            _encoded: self.account.charge(Direction::Outbound, encoded.len()),
+            wait: (copied_bytes > UNMETERED_BYTES).then(ReservationWait::default),
+            chunk: None,
         }));
     }
 }
@@ -120,19 +120,21 @@ impl Unsent {
         account: &Account,
         cx: &mut Context<'_>,
     ) -> Poll<io::Result<()>> {
-        self.owed.set(self.bytes.max(1));
-        if let Some(claim) = &mut self.claim {
-            let room = ready!(claim.poll(cx, || account.claim_transfer(TRANSFER_BYTES))).map_err(io::Error::other)?;
-            (self.claim, self.piece) = (None, Some(room));
+        self.backlog.set(self.bytes.max(1));
+        if let Some(wait) = &mut self.wait {
+            let reservation =
+                ready!(wait.poll(cx, || account.reserve_transfer(TRANSFER_BYTES))).map_err(io::Error::other)?;
+            self.wait = None;
+            self.chunk = Some(reservation);
         }
         let later_bytes = self.bytes.saturating_sub(SLICE_BYTES);
         while self.bytes > later_bytes {
             if let Some(Part::Names(names)) = self.parts.front_mut() {
-                let piece = names.next_piece();
+                let chunk = names.next_chunk();
                 if self.parts[0].len() == 0 {
                     self.parts.pop_front();
                 }
-                self.parts.push_front(Part::Bytes(piece));
+                self.parts.push_front(Part::Bytes(chunk));
             }
             let (mut slices, mut count) = ([IoSlice::new(&[]); WRITE_PARTS_MAX], 0);
             while count < WRITE_PARTS_MAX
@@ -145,7 +147,7 @@ impl Unsent {
             if written == 0 {
                 return Poll::Ready(Err(io::ErrorKind::WriteZero.into()));
             }
-            account.moved(Direction::Leaving, written);
+            account.record_progress(Direction::Outbound, written);
             self.advance(written);
         }
         if self.bytes > 0 {
@@ -157,7 +159,7 @@ impl Unsent {
 
     fn advance(&mut self, mut written: usize) {
         self.bytes -= written;
-        self.owed.set(self.bytes.max(1));
+        self.backlog.set(self.bytes.max(1));
         while let Some(Part::Bytes(bytes)) = self.parts.front_mut() {
             if written < bytes.len() {
                 return bytes.advance(written);

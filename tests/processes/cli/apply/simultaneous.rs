@@ -132,7 +132,7 @@ fn transaction_without_room_for_the_data_of_the_top_still_checks_it() {
     it.run("apply b --to /app", 0, "");
     (0..4).fold(&it, |it, number| it.write(&format!("a/large{number}"), vec![1; 900_000]));
     let (mut other, mut sent) = (Some(it.write("b/two", "x").command("apply b --to /app")), 0);
-    // The other run comes after the full guard was refused.
+    // The other run comes after the full version check was refused.
     let relay = it.relay_each(move || {
         sent += 1;
         other.take_if(|_| sent == 3).into_iter().for_each(|other| drop(run_to_end(other, b"")));

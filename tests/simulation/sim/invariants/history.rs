@@ -162,11 +162,14 @@ impl EnsembleHistory {
                 self.final_configs.insert(version, Rc::clone(&after));
             }
             FrameKind::Marker => {
-                let founding_id = before.founding_id().or(after.founding_id());
+                let incarnation_id = before.incarnation_id().or(after.incarnation_id());
                 let overruled = after.lineage().overruled.clone();
-                let lineage = Lineage { founding_id, overruled, ..before.lineage().clone() };
+                let lineage = Lineage { incarnation_id, overruled, ..before.lineage().clone() };
                 let expected = Configs::clone(&before).with_lineage(lineage);
-                assert_eq!(expected, *after, "ConfigSafety: the marker {zxid:?} changes the members or the founding");
+                assert_eq!(
+                    expected, *after,
+                    "ConfigSafety: the marker {zxid:?} changes the members or the incarnation"
+                );
             }
             FrameKind::Txn => unreachable!("a txn changes no configuration"),
         }

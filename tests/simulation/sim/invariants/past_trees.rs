@@ -63,10 +63,11 @@ fn read(replica: &mut Replica, zxid: Zxid, now: Now) -> Result<Vec<TreeNode>, Co
                 other => panic!("PastTree: {other:?}"),
             }
         }
-        // A server without spare memory waits for room.
-        let claims = Vec::from_iter(replica.effects_mut().claims.extract_if(.., |claim| claim.outbox == OUTBOX));
-        for claim in claims {
-            replica.step(Input::Control(Control::Grant(claim)), now);
+        // A server without spare memory waits for a reservation.
+        let reservations =
+            Vec::from_iter(replica.effects_mut().reservations.extract_if(.., |request| request.outbox == OUTBOX));
+        for request in reservations {
+            replica.step(Input::Control(Control::Grant(request)), now);
         }
         replica.step(Input::Client(ClientInput::Ready { outbox: OUTBOX }), now);
     }

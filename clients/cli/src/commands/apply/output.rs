@@ -72,7 +72,7 @@ fn dropped_acls<'a>(plan: &Plan<'a>) -> impl Iterator<Item = (&'a str, String)> 
     plan.dropped_acls.iter().map(|(path, acl)| (*path, Vec::from_iter(acl.0.iter().cloned().map(masked)).join(",")))
 }
 
-/// An export says nothing about the znodes above its top.
+/// An export says nothing about the znodes above its root.
 pub(super) fn warn_of_missing_ancestors(present: &Present) {
     let Some(highest) = present.missing_ancestors.last() else { return };
     let access = present.inherited(&highest.path).map_or("open to all", |_| "with the ACL of its parent");

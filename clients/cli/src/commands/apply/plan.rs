@@ -43,7 +43,9 @@ impl<'a> Change<'a> {
         }
     }
 
-    /// Whether the difference is certain to have existed at this zxid, which lies between the two readings.
+    /// Whether this difference from the source certainly existed already at `zxid`, the commit of this run. The subtree
+    /// was read `before` that commit, and again `now`. Such a difference shows that the run has missed the write of
+    /// another one.
     pub(super) fn was_due_at(&self, zxid: u64, before: &Present, now: &Present) -> bool {
         match self {
             Change::Update(old, _) | Change::Delete(old) => old.stat.mzxid < zxid,
@@ -113,9 +115,9 @@ impl<'a> Plan<'a> {
         };
         let all = present.foreign.keys().chain(present.znodes.keys().rev());
         for path in all.filter(|path| !wanted.contains(path.as_str())) {
-            if let Some((top, kept)) = lineage_of(path).filter_map(foreign).last() {
-                let parents = lineage_of(top).skip(1).take_while(|parent| !wanted.contains(parent));
-                self.kept.extend(parents.map(|parent| (parent, Kept::Parent)).chain([(top, kept)]));
+            if let Some((root, kept)) = lineage_of(path).filter_map(foreign).last() {
+                let parents = lineage_of(root).skip(1).take_while(|parent| !wanted.contains(parent));
+                self.kept.extend(parents.map(|parent| (parent, Kept::Parent)).chain([(root, kept)]));
             } else if !self.kept.contains_key(path.as_str()) {
                 let (old, place) = (&present.znodes[path], lineage_of(path).find(|path| wanted.contains(path)));
                 let usual = place.and_then(|place| present.inherited(place)).map_or_else(Acl::open, for_descendants);

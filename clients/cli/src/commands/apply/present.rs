@@ -48,19 +48,20 @@ pub(crate) struct Present {
     pub(crate) zxid: u64,
     /// Those that the caller may read.
     pub(crate) znodes: BTreeMap<String, TreeNode>,
-    /// The tops of the subtrees that are not configuration.
+    /// The roots of the subtrees that are not configuration.
     pub(crate) foreign: BTreeMap<String, Kept>,
     pub(crate) missing_ancestors: Vec<ImportedZnode>,
-    /// The mzxids of ancestors, from before the subtree was read.
+    /// The ancestors of the subtree's root with their mzxids. They are read before the subtree, so that a check of
+    /// these versions notices any run on an ancestor that has committed since the subtree was read.
     pub(crate) ancestors: Vec<(String, u64)>,
     /// The ACLs of the ancestors that exist; empty if the caller may not read one.
     above: HashMap<String, Acl>,
 }
 
 impl Present {
-    pub(crate) async fn read(client: &Client, top: &str) -> Result<Present, Error> {
+    pub(crate) async fn read(client: &Client, root: &str) -> Result<Present, Error> {
         let mut present = Present::default();
-        for path in lineage_of(top).skip(1).map(str::to_owned) {
+        for path in lineage_of(root).skip(1).map(str::to_owned) {
             match client.acl(&path).options(latest()).await {
                 Err(error) if error.reason() == Reason::NoNode => present.missing_ancestors.push(plain_znode(path)),
                 Err(error) if error.reason() != Reason::NoAuth => return Err(error),
@@ -70,13 +71,13 @@ impl Present {
                 }
             }
         }
-        let Present { zxid, znodes, foreign, .. } = Present::read_subtree(client, top).await?;
+        let Present { zxid, znodes, foreign, .. } = Present::read_subtree(client, root).await?;
         Ok(Present { zxid, znodes, foreign, ..present })
     }
 
     /// Whether the znode from which the subtree was read exists, even if the caller may not read it.
-    pub(crate) fn has_top(&self, top: &str) -> bool {
-        self.znodes.contains_key(top) || self.foreign.contains_key(top)
+    pub(crate) fn has_root(&self, root: &str) -> bool {
+        self.znodes.contains_key(root) || self.foreign.contains_key(root)
     }
 
     /// The ACLs at and above a path, the nearest first.
@@ -97,8 +98,8 @@ impl Present {
         lineage_of(path).any(|path| self.foreign.get(path) == Some(&Kept::Reserved))
     }
 
-    async fn read_subtree(client: &Client, top: &str) -> Result<Present, Error> {
-        let mut tree = match client.stream_tree(top).with_data().with_acl().options(latest()).await {
+    async fn read_subtree(client: &Client, root: &str) -> Result<Present, Error> {
+        let mut tree = match client.stream_tree(root).with_data().with_acl().options(latest()).await {
             Err(error) if error.reason() == Reason::NoNode => {
                 let zxid = error.zxid().or(client.last_header().map(|header| header.zxid)).unwrap_or_default();
                 return Ok(Present { zxid, ..Present::default() });
@@ -107,10 +108,10 @@ impl Present {
         };
         let Present { mut znodes, mut foreign, .. } = Present::default();
         while let Some(znode) = tree.try_next().await? {
-            foreign.extend(classify(client, &znode, top).map(|kept| (znode.path.clone(), kept)));
+            foreign.extend(classify(client, &znode, root).map(|kept| (znode.path.clone(), kept)));
             znodes.insert(znode.path.clone(), znode);
         }
-        foreign.extend(znodes.is_empty().then(|| (top.to_owned(), Kept::Unreadable)));
+        foreign.extend(znodes.is_empty().then(|| (root.to_owned(), Kept::Unreadable)));
 
         let mut returned = HashMap::<&str, u32>::new();
         znodes.keys().filter_map(|path| parent_of(path)).for_each(|parent| *returned.entry(parent).or_default() += 1);
@@ -132,12 +133,12 @@ fn latest() -> CallOptions {
     CallOptions { consistency: Some(Consistency::Linearizable), ..CallOptions::default() }
 }
 
-fn classify(client: &Client, znode: &TreeNode, top: &str) -> Option<Kept> {
+fn classify(client: &Client, znode: &TreeNode, root: &str) -> Option<Kept> {
     let (_, absolute) = client.outside_chroot(&znode.path);
     match znode.mode {
         _ if absolute == "/tenants" || lineage_of(&absolute).any(|path| path == "/zookeeper") => Some(Kept::Reserved),
         CreateMode::Ephemeral | CreateMode::EphemeralSequential => Some(Kept::Ephemeral),
-        _ if znode.path != top && znode.acl.as_ref().is_some_and(Acl::is_for_subtree) => Some(Kept::Protected),
+        _ if znode.path != root && znode.acl.as_ref().is_some_and(Acl::is_for_subtree) => Some(Kept::Protected),
         CreateMode::Ttl(_) | CreateMode::TtlSequential(_) => Some(Kept::Ttl),
         CreateMode::Container => Some(Kept::Container),
         CreateMode::Persistent | CreateMode::PersistentSequential => None,

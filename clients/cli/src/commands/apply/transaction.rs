@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, HashSet};
 
 use quorate_client::{Acl, AclEntry, Client, Error, MultiResult, Perms, Reason};
 
-use super::guard::{Guard, TICKET};
 use super::plan::Change;
+use super::version_check::{PROBE_PREFIX, VersionCheck};
 use crate::acl_entries::{acl_bytes, for_descendants, only_for_top};
 use crate::commands::import::destination::Destination;
 use crate::commands::import::progress_bar;
@@ -16,7 +16,8 @@ use crate::exit::Failure;
 use crate::exposure::{lineage_of, parent_of};
 use crate::report::print_message;
 
-/// Those of a multi, without the check of a rehearsal or the first operation of a guard.
+/// The most changes in one transaction. A multi can have 4,096 operations, and one is kept for the last check of a
+/// rehearsal, or for the first operation of the version check.
 const CHANGES_MAX: usize = 4_095;
 
 /// Of a txn, unless the servers accept larger values than usual. A rehearsal ends before the servers check this limit.
@@ -41,8 +42,8 @@ struct FinalAcl<'a> {
 pub(crate) enum Outcome {
     /// All changes are in the txn with this zxid.
     Committed(u64),
-    /// The guard has failed, so nothing was written.
-    Overtaken,
+    /// The version check has failed, because someone has written since the subtree was read. Nothing was written.
+    Conflict,
     /// There were no changes, or they were rehearsed, or written in steps.
     Done,
 }
@@ -53,7 +54,7 @@ pub(crate) struct Writer<'a> {
     pub(crate) is_rehearsal: bool,
     /// Of the longest ACL that a new znode inherits.
     pub(crate) inherited_bytes: usize,
-    pub(crate) guard: Option<&'a Guard<'a>>,
+    pub(crate) version_check: Option<&'a VersionCheck<'a>>,
 }
 
 impl Writer<'_> {
@@ -72,7 +73,7 @@ impl Writer<'_> {
         }
         match sent {
             Err(error) if error.reason() == Reason::TooLarge && allows_steps => {
-                Writer { guard: None, ..self }.write_in_steps(changes).await.map(|()| Outcome::Done)
+                Writer { version_check: None, ..self }.write_in_steps(changes).await.map(|()| Outcome::Done)
             }
             Err(error) if error.reason() == Reason::TooLarge => {
                 let advice = "with --allow-steps it takes several, between which others see a part of it";
@@ -84,18 +85,22 @@ impl Writer<'_> {
     }
 
     async fn send_whole(self, changes: &[Change<'_>], opened: &Opened<'_>) -> Result<Outcome, Error> {
-        // The changes alone may be just within a limit.
-        let may_be_guard = |error: &Error| {
+        // The changes alone may be just within a limit or a quota. If the transaction fails for such a reason, it is
+        // repeated with less and less of the version check.
+        let may_be_caused_by_check = |error: &Error| {
             let is_limit = matches!(error.reason(), Reason::TooLarge | Reason::QuotaExceeded);
-            (is_limit || error.path().is_some_and(|path| path.contains(TICKET))) && !error.maybe_applied()
+            (is_limit || error.path().is_some_and(|path| path.contains(PROBE_PREFIX))) && !error.maybe_applied()
         };
-        let (mut sent, mut reduced) = (self.send(changes, opened).await, self.guard.and_then(Guard::reduced));
-        while let Some(guard) = reduced.filter(|_| sent.as_ref().is_err_and(may_be_guard)) {
-            sent = Writer { guard: Some(&guard), ..self }.send(changes, opened).await;
+        let mut sent = self.send(changes, opened).await;
+        let mut reduced = self.version_check.and_then(VersionCheck::reduced);
+        while sent.as_ref().is_err_and(may_be_caused_by_check)
+            && let Some(version_check) = reduced
+        {
+            sent = Writer { version_check: Some(&version_check), ..self }.send(changes, opened).await;
             if matches!(sent, Ok(Outcome::Committed(_))) {
                 print_message("warning: a limit of the servers left no room for all checks against a simultaneous run");
             }
-            reduced = guard.reduced();
+            reduced = version_check.reduced();
         }
         sent
     }
@@ -198,9 +203,11 @@ impl Writer<'_> {
             let exists = client.check(first.path());
             multi = multi.add(if matches!(first, Change::Delete(_)) { exists } else { exists.not_exists() });
         }
-        // The guard comes last: a conflict in the changes themselves ends the run, and is not overwritten.
-        if let Some(guard) = self.guard {
-            multi = guard.add_to(client, multi, CHANGES_MAX + 1);
+        // The version check comes last, so that the first failure tells two cases apart. If one of the changes fails,
+        // someone has edited that very znode, and the run ends instead of overwriting it. If only the version check
+        // fails, the run starts over.
+        if let Some(version_check) = self.version_check {
+            multi = version_check.add_to(client, multi, CHANGES_MAX + 1);
         }
         let reply = multi.await?;
         // The reply itself may have the zxid of a later state.
@@ -209,11 +216,12 @@ impl Writer<'_> {
             MultiResult::Updated(updated) => Some(updated.stat.mzxid),
             MultiResult::Deleted(_) | MultiResult::AclSet(_) | MultiResult::Checked => None,
         });
-        let (zxid, are_changes_valid) = (zxid.unwrap_or(reply.zxid), reply.first_failure() >= Some(count));
+        let zxid = zxid.unwrap_or(reply.zxid);
+        let are_changes_valid = reply.first_failure() >= Some(count);
         let is_conflict = |error: &Error| matches!(error.reason(), Reason::BadVersion | Reason::NoNode);
         match reply.into_result() {
             Err(_) if are_changes_valid && self.is_rehearsal => Ok(Outcome::Done),
-            Err(error) if are_changes_valid && is_conflict(&error) => Ok(Outcome::Overtaken),
+            Err(error) if are_changes_valid && is_conflict(&error) => Ok(Outcome::Conflict),
             result => result.map(|_| Outcome::Committed(zxid)),
         }
     }

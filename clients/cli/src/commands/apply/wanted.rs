@@ -24,7 +24,7 @@ use crate::exposure::parent_of;
 const START_BYTES: u64 = 64 * 1024;
 
 pub(super) struct Wanted {
-    pub(super) top: String,
+    pub(super) root: String,
     pub(super) nodes: Vec<ImportedZnode>,
     /// Whether the source is a directory or an archive of one, and not an export.
     pub(super) has_files: bool,
@@ -49,7 +49,7 @@ impl Wanted {
             let _ = sender.send((exclusions, has_files));
             Ok(contents)
         };
-        let Source { top, mut nodes, ephemeral, tenant_change } =
+        let Source { top: source_root, mut nodes, ephemeral, tenant_change } =
             Source::read(client, file, options.to.as_deref(), reader).await.map_err(without_value)?;
         let (mut exclusions, has_files) = receiver.recv().expect("the reader has succeeded");
         if has_files && options.to.is_none() {
@@ -59,45 +59,47 @@ impl Wanted {
             return Err(Failure::Usage(format!("--gitignore needs a directory: use --exclude for {name}")));
         }
         source::check_unique(file, &nodes)?;
-        let top = options.to.clone().unwrap_or(top);
+        let root = options.to.clone().unwrap_or(source_root);
         if has_files && !is_directory {
-            let applied = nodes.iter().map(|node| below(&top, &node.path)).collect();
+            let applied = nodes.iter().map(|node| below(&root, &node.path)).collect();
             shell_paths::check_against_archive(&options.exclude, &applied).map_err(Failure::Usage)?;
         }
-        // An export shows whether its top was empty, or its children were left out.
+        // An export shows whether its root was empty, or its children were left out.
         let was_empty = matches!(&nodes[..], [only] if only.num_children.map(u64::from) == Some(ephemeral));
         if !has_files && !options.exclude.is_empty() {
             let parents: HashSet<String> = nodes.iter().filter_map(|it| Some(parent_of(&it.path)?.into())).collect();
-            nodes
-                .retain(|it| !exclusions.skips(below(&top, &it.path), it.data.is_none() || parents.contains(&it.path)));
+            nodes.retain(|it| {
+                !exclusions.skips(below(&root, &it.path), it.data.is_none() || parents.contains(&it.path))
+            });
         }
         let is_content = |node: &ImportedZnode| match has_files {
-            true => node.data.is_some() && !below(&top, &node.path).contains("/.git"),
-            false => node.path != top || node.data.as_ref().is_some_and(|data| !data.is_empty()),
+            true => node.data.is_some() && !below(&root, &node.path).contains("/.git"),
+            false => node.path != root || node.data.as_ref().is_some_and(|data| !data.is_empty()),
         };
         if options.prune && !was_empty && !nodes.iter().any(is_content) {
             let advice = "if you want that, use `quorate deleteall`";
             return Err(Failure::Other(format!("{name} is empty, so --prune would delete everything: {advice}")));
         }
-        Ok(Wanted { top, nodes, has_files, tenant_change, exclusions })
+        Ok(Wanted { root, nodes, has_files, tenant_change, exclusions })
     }
 
     /// A znode without children and data may stand for a file or for a directory.
     pub(super) fn excludes(&self, znode: &TreeNode) -> bool {
-        let (path, is_leaf) = (below(&self.top, &znode.path), znode.stat.num_children == 0);
+        let path = below(&self.root, &znode.path);
+        let is_leaf = znode.stat.num_children == 0;
         [path, &path.replace("/%", "/%%")].iter().any(|path| {
             self.exclusions.covers(path, !is_leaf) || znode.stat.data_length == 0 && self.exclusions.covers(path, true)
         })
     }
 
     pub(super) fn excludes_data_of(&self, directory: &str) -> bool {
-        self.exclusions.covers(&child_of(below(&self.top, directory), DATA), false)
+        self.exclusions.covers(&child_of(below(&self.root, directory), DATA), false)
     }
 }
 
-/// The path that a znode would have if the top were the root.
-fn below<'a>(top: &str, path: &'a str) -> &'a str {
-    path.strip_prefix(top.trim_end_matches('/')).filter(|rest| !rest.is_empty()).unwrap_or("/")
+/// The path that a znode would have if the root of the subtree were `/`.
+fn below<'a>(root: &str, path: &'a str) -> &'a str {
+    path.strip_prefix(root.trim_end_matches('/')).filter(|rest| !rest.is_empty()).unwrap_or("/")
 }
 
 /// Also returns whether the file is an archive of ordinary files.

@@ -37,7 +37,7 @@ impl Earlier {
     ) -> Result<Earlier, Failure> {
         let (zxid, subtree) = match state.subtree(client, top).await {
             Ok(subtree) => (subtree.zxid, subtree.znodes.try_collect().await?),
-            Err(error) if error.reason() == Reason::NoNode && present.has_top(top) => {
+            Err(error) if error.reason() == Reason::NoNode && present.has_root(top) => {
                 (zxid_without_top(state, top, present), Vec::new())
             }
             Err(error) => return Err(error.into()),

@@ -1,14 +1,17 @@
 //! `Client`: a peer, with what its API does for it.
 
 use fastrand::Rng;
-use quorate_flow::{AccountId, Cause, Claim, Direction, FLOOR_BYTES, Pool, RoomId, Tenant, Traffic, Verdict};
+use quorate_flow::{
+    AccountId, Direction, EvictionCause, Pool, ReservationId, ReservationRequest, ReservationState, Tenant, Traffic,
+    UNMETERED_BYTES,
+};
 
 use crate::world::TICK_MS;
 
 pub(crate) const TRANSFER_BYTES: usize = 20 * 1024;
 
 /// The window of a stream whose request waits.
-pub(crate) const PARKED_BYTES: usize = 16 * 1024;
+pub(crate) const BUFFERED_BYTES: usize = 16 * 1024;
 
 /// Time after which the system closes the connection of a host that has vanished.
 const TCP_TIMEOUT_MS: u64 = 45_000;
@@ -26,7 +29,7 @@ pub(crate) enum Kind {
     Shared,
     /// A value that only this reader keeps.
     Overwritten,
-    /// Events that are charged to an outbox just after the claim for their transfer.
+    /// Events that are charged to an outbox just after their transfer has requested its reservation.
     Events,
 }
 
@@ -52,9 +55,9 @@ pub(crate) struct Client {
     pub(crate) plan: Plan,
     pub(crate) message: Option<Message>,
     pub(crate) longest_wait_ms: u64,
-    pub(crate) closed: Option<Cause>,
+    pub(crate) closed: Option<EvictionCause>,
     account: Option<AccountId>,
-    moved_bytes: u64,
+    transferred_bytes: u64,
     /// What it has moved since its last step.
     unseen_bytes: usize,
     failures: u32,
@@ -63,9 +66,9 @@ pub(crate) struct Client {
 #[derive(Debug)]
 pub(crate) struct Message {
     pub(crate) bytes: usize,
-    /// `None` within the floor.
-    pub(crate) room: Option<(RoomId, usize)>,
-    pub(crate) outbox: Option<RoomId>,
+    /// `None` within the unmetered allowance.
+    pub(crate) reservation: Option<(ReservationId, usize)>,
+    pub(crate) outbox: Option<ReservationId>,
     pub(crate) is_waiting: bool,
     since_ms: u64,
     rest_bytes: usize,
@@ -77,7 +80,7 @@ impl Client {
     }
 
     pub(crate) fn direction(&self) -> Direction {
-        if self.plan.kind == Kind::Request { Direction::Arriving } else { Direction::Leaving }
+        if self.plan.kind == Kind::Request { Direction::Inbound } else { Direction::Outbound }
     }
 
     pub(crate) fn is_done(&self) -> bool {
@@ -89,11 +92,11 @@ impl Client {
     }
 
     pub(crate) fn traffic(&self, direction: Direction) -> Traffic {
-        let message = self.message.as_ref().filter(|_| direction == self.direction());
+        let message = if direction == self.direction() { self.message.as_ref() } else { None };
         Traffic {
-            moved_bytes: self.moved_bytes,
-            owed_bytes: message.map_or(0, |message| message.rest_bytes),
-            floor_bytes: message.filter(|message| message.room.is_none()).map_or(0, |message| message.bytes),
+            transferred_bytes: self.transferred_bytes,
+            backlog_bytes: message.map_or(0, |message| message.rest_bytes),
+            unmetered_bytes: message.filter(|message| message.reservation.is_none()).map_or(0, |message| message.bytes),
             ..Traffic::default()
         }
     }
@@ -124,7 +127,7 @@ impl Client {
                     return;
                 }
                 let bytes = std::mem::take(&mut self.unseen_bytes).min(*rest_bytes);
-                self.moved_bytes += bytes as u64;
+                self.transferred_bytes += bytes as u64;
                 *rest_bytes -= bytes;
                 if *rest_bytes == 0 {
                     self.release(pool);
@@ -135,18 +138,20 @@ impl Client {
         }
     }
 
-    /// A client looks at its verdict only when the pool has announced it.
+    /// A client looks at the state of its reservation only when the pool has announced a decision.
     pub(crate) fn wake(&mut self, pool: &mut Pool<usize>, now_ms: u64, rng: &mut Rng) {
-        let message = self.message.as_mut().expect("only a claim is decided");
-        match message.room.map_or(Verdict::Granted, |(room, _)| pool.verdict(room)) {
-            Verdict::Granted => message.is_waiting = false,
-            Verdict::Waiting => {}
-            Verdict::Refused => self.retry(pool, now_ms, rng),
+        let message = self.message.as_mut().expect("only a request is decided");
+        match message.reservation.map_or(ReservationState::Granted, |(reservation, _)| pool.state_of(reservation)) {
+            ReservationState::Granted => message.is_waiting = false,
+            ReservationState::Waiting => {}
+            ReservationState::Refused => self.retry(pool, now_ms, rng),
         }
     }
 
-    pub(crate) fn close(&mut self, cause: Cause, pool: &mut Pool<usize>, now_ms: u64, rng: &mut Rng) {
-        (self.account, self.moved_bytes, self.closed) = (None, 0, Some(cause));
+    pub(crate) fn close(&mut self, cause: EvictionCause, pool: &mut Pool<usize>, now_ms: u64, rng: &mut Rng) {
+        self.account = None;
+        self.transferred_bytes = 0;
+        self.closed = Some(cause);
         if self.plan.kind == Kind::Overwritten {
             self.plan.kind = Kind::Shared;
         }
@@ -154,19 +159,24 @@ impl Client {
     }
 
     fn begin(&mut self, index: usize, bytes: usize, pool: &mut Pool<usize>, now_ms: u64) {
-        let (kind, is_large) = (self.plan.kind, bytes > FLOOR_BYTES);
-        let claim = Claim {
+        let kind = self.plan.kind;
+        let is_large = bytes > UNMETERED_BYTES;
+        let request = ReservationRequest {
             account: *self.account.get_or_insert_with(|| pool.open(index)),
             tenant: self.plan.tenant.clone(),
             direction: self.direction(),
             bytes: if matches!(kind, Kind::Request | Kind::Reply) { bytes } else { TRANSFER_BYTES },
-            parked_bytes: if kind == Kind::Request { PARKED_BYTES } else { 0 },
+            buffered_bytes: if kind == Kind::Request { BUFFERED_BYTES } else { 0 },
             drains_account: kind == Kind::Events,
         };
-        let room = is_large.then(|| (pool.claim(claim.clone()).0, claim.bytes));
-        let outbox = (is_large && kind == Kind::Events).then(|| pool.charge(Claim { bytes: bytes / 2, ..claim }));
-        outbox.into_iter().for_each(|outbox| pool.resize(outbox, bytes));
-        self.message = Some(Message { bytes, room, outbox, is_waiting: true, since_ms: now_ms, rest_bytes: bytes });
+        let reservation = is_large.then(|| (pool.reserve(request.clone()).0, request.bytes));
+        let outbox =
+            (is_large && kind == Kind::Events).then(|| pool.charge(ReservationRequest { bytes: bytes / 2, ..request }));
+        if let Some(outbox) = outbox {
+            pool.resize(outbox, bytes);
+        }
+        self.message =
+            Some(Message { bytes, reservation, outbox, is_waiting: true, since_ms: now_ms, rest_bytes: bytes });
     }
 
     /// After a random pause whose limit doubles, as in the client libraries.
@@ -177,8 +187,10 @@ impl Client {
     }
 
     fn release(&mut self, pool: &mut Pool<usize>) {
-        if let Some(Message { room, outbox, .. }) = self.message.take() {
-            room.map(|(room, _)| room).into_iter().chain(outbox).for_each(|room| pool.release(room));
+        if let Some(Message { reservation, outbox, .. }) = self.message.take() {
+            for id in reservation.map(|(id, _)| id).into_iter().chain(outbox) {
+                pool.release(id);
+            }
         }
     }
 }

@@ -1,4 +1,4 @@
-//! A seeded simulation of the pool. `world` checks its limits and each closing in every run, and each test adds the
+//! A seeded simulation of the pool. `world` checks its limits and each eviction in every run, and each test adds the
 //! promise of one situation. `QUORATE_TEST_SCALE` multiplies the seeds, and a failure prints its seed.
 
 mod client;
@@ -7,11 +7,11 @@ mod world;
 use std::cell::Cell;
 use std::panic::{RefUnwindSafe, catch_unwind};
 
-use quorate_flow::{Cause, FLOOR_BYTES, Pool, STALL_MS, Tenant, Traffic, WAIT_MS_MAX};
+use quorate_flow::{EvictionCause, Pool, STALL_MS, Tenant, Traffic, UNMETERED_BYTES, WAIT_MS_MAX};
 use quorate_types::TenantName;
 
 use crate::client::{Client, FAST, Kind, Plan};
-use crate::world::{MESSAGE_BYTES_MAX, SWEEP_MS, THIN_MIN, World};
+use crate::world::{MESSAGE_BYTES_MAX, SLOW_RATE_MIN, SWEEP_MS, World};
 
 const SEEDS: u64 = 25;
 
@@ -43,16 +43,16 @@ fn each_client_that_makes_progress_finishes() {
         let (count, tenants) = (world.rng.usize(10..200), world.rng.u8(1..5));
         world.add(count, |rng| {
             let kind = [Kind::Request, Kind::Reply, Kind::Shared, Kind::Overwritten, Kind::Events][rng.usize(..5)];
-            let rate = [0, 1_000, THIN_MIN, rng.usize(THIN_MIN..200_000), FAST][rng.usize(..5)];
+            let rate = [0, 1_000, SLOW_RATE_MIN, rng.usize(SLOW_RATE_MIN..200_000), FAST][rng.usize(..5)];
             let sizes = (0..rng.u8(1..4)).map(|_| {
-                let bytes_max = [FLOOR_BYTES, 100_000, MESSAGE_BYTES_MAX][rng.usize(..3)];
+                let bytes_max = [UNMETERED_BYTES, 100_000, MESSAGE_BYTES_MAX][rng.usize(..3)];
                 rng.usize(1..=bytes_max)
             });
             Plan {
                 sizes: sizes.collect(),
                 tenant: tenant(rng.u8(..tenants)),
                 begins_ms: rng.u64(..5_000),
-                vanishes_ms: (rate < THIN_MIN || rng.u8(..10) == 0).then(|| rng.u64(..60_000)),
+                vanishes_ms: (rate < SLOW_RATE_MIN || rng.u8(..10) == 0).then(|| rng.u64(..60_000)),
                 quits_ms: (rng.u8(..10) == 0).then(|| rng.u64(..60_000)),
                 ..plan(kind, rate, &[])
             }
@@ -82,7 +82,7 @@ fn request_that_stops_arriving_ends_without_a_shortage() {
         world.run_for(world.read_timeout_ms - SWEEP_MS);
         assert_eq!(world.clients[0].closed, None);
         world.run_for(4 * SWEEP_MS);
-        assert_eq!(world.clients[0].closed, Some(Cause::Dead));
+        assert_eq!(world.clients[0].closed, Some(EvictionCause::Dead));
     });
 }
 
@@ -112,7 +112,7 @@ fn wait_of_a_tenant_does_not_grow_with_the_crowd_of_another() {
             world.run_for(1_000);
             assert!(world.clients[alone].is_done() && world.clients[alone].longest_wait_ms == 0);
 
-            world.add(1, |_| Plan { tenant: tenant(1), ..plan(kind, THIN_MIN, &[100_000]) });
+            world.add(1, |_| Plan { tenant: tenant(1), ..plan(kind, SLOW_RATE_MIN, &[100_000]) });
             let several = world.add(3, |_| Plan { tenant: tenant(1), ..plan(kind, FAST, &[100_000]) });
             world.run_for(100);
             assert!(world.clients[several..].iter().all(|it| it.message.is_some() || it.is_done()), "refused");
@@ -125,7 +125,7 @@ fn wait_of_a_tenant_does_not_grow_with_the_crowd_of_another() {
 #[test]
 fn reply_does_not_wait_for_requests() {
     for_each_seed(|mut world| {
-        world.add(50, |_| plan(Kind::Request, THIN_MIN, &[MESSAGE_BYTES_MAX]));
+        world.add(50, |_| plan(Kind::Request, SLOW_RATE_MIN, &[MESSAGE_BYTES_MAX]));
         let reader = world.add(1, |_| plan(Kind::Reply, FAST, &[MESSAGE_BYTES_MAX]));
         world.run_for(SWEEP_MS);
         assert!(world.clients[reader].is_done());
@@ -135,10 +135,11 @@ fn reply_does_not_wait_for_requests() {
 #[test]
 fn retries_do_not_sustain_an_overload() {
     for_each_seed(|mut world| {
-        // Together, the thin clients need the whole pool for 20 s, and each of them is in it for longer than a stall.
-        let (kind, thin) = (request_or_reply(&mut world), 4 * world.size_bytes / 500_000);
+        // Together, the slow clients need the whole pool for 20 s, and each of them is in it for longer than a stall.
+        let kind = request_or_reply(&mut world);
+        let slow = 4 * world.size_bytes / 500_000;
         world.add(300, |_| Plan { quits_ms: Some(2 * WAIT_MS_MAX), ..plan(kind, 0, &[MESSAGE_BYTES_MAX]) });
-        world.add(thin, |_| plan(kind, 100_000, &[500_000]));
+        world.add(slow, |_| plan(kind, 100_000, &[500_000]));
         world.add(50, |rng| plan(kind, FAST, &[rng.usize(1..MESSAGE_BYTES_MAX)]));
         world.run_for(2 * WAIT_MS_MAX);
         assert!(world.pool.refused() > 0);
@@ -169,11 +170,11 @@ fn outboxes_that_fill_the_pool_are_sent() {
 }
 
 #[test]
-fn floors_of_a_stalled_crowd_are_a_shortage() {
+fn small_messages_of_a_stalled_crowd_are_a_shortage() {
     for_each_seed(|mut world| {
-        world.add(world.size_bytes / FLOOR_BYTES + 1, |_| plan(Kind::Reply, 0, &[FLOOR_BYTES]));
+        world.add(world.size_bytes / UNMETERED_BYTES + 1, |_| plan(Kind::Reply, 0, &[UNMETERED_BYTES]));
         world.run_for(RELIEF_MS);
-        assert!(world.clients.iter().any(|client| client.closed == Some(Cause::Stalled)));
+        assert!(world.clients.iter().any(|client| client.closed == Some(EvictionCause::Stalled)));
     });
 }
 

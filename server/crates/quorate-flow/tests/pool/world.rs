@@ -1,16 +1,16 @@
 //! `World`: a pool and its clients in simulated time, and what has to hold in every run.
 
 use fastrand::Rng;
-use quorate_flow::{Cause, Direction, Pool, WAIT_MS_MAX};
+use quorate_flow::{Direction, EvictionCause, Pool, WAIT_MS_MAX};
 
-use crate::client::{Client, FAST, Kind, Message, PARKED_BYTES, Plan};
+use crate::client::{BUFFERED_BYTES, Client, FAST, Kind, Message, Plan};
 
 pub(crate) const TICK_MS: u64 = 50;
 pub(crate) const SWEEP_MS: u64 = 250;
 pub(crate) const MESSAGE_BYTES_MAX: usize = 1 << 20;
 
 /// A little above the rate that the manual promises to serve.
-pub(crate) const THIN_MIN: usize = 5_000;
+pub(crate) const SLOW_RATE_MIN: usize = 5_000;
 
 pub(crate) struct World {
     pub(crate) rng: Rng,
@@ -43,7 +43,9 @@ impl World {
     }
 
     pub(crate) fn run_for(&mut self, ms: u64) {
-        (0..ms / TICK_MS).for_each(|_| self.tick());
+        for _ in 0..ms / TICK_MS {
+            self.tick();
+        }
     }
 
     pub(crate) fn finish_within(&mut self, ms: u64) {
@@ -53,11 +55,11 @@ impl World {
             self.tick();
         }
         assert_eq!(Direction::BOTH.map(|direction| self.pool.held_bytes(direction)), [0, 0]);
-        assert!(self.pool.uses().is_empty() && self.pool.holders().count() == 0, "not empty: {:?}", self.pool);
+        assert!(self.pool.usage().is_empty() && self.pool.holders().count() == 0, "not empty: {:?}", self.pool);
     }
 
     pub(crate) fn kept_bytes(&self) -> usize {
-        self.sum(Direction::Leaving, |kind, message| (kind == Kind::Overwritten).then_some(message.bytes))
+        self.sum(Direction::Outbound, |kind, message| (kind == Kind::Overwritten).then_some(message.bytes))
     }
 
     fn sum(&self, direction: Direction, part: impl Fn(Kind, &Message) -> Option<usize>) -> usize {
@@ -75,10 +77,14 @@ impl World {
             }
         }
         if self.now_ms.is_multiple_of(SWEEP_MS) {
-            Direction::BOTH.into_iter().for_each(|direction| self.check_limits(direction));
+            for direction in Direction::BOTH {
+                self.check_limits(direction);
+            }
             let kept_bytes = self.kept_bytes();
             let closed = self.pool.sweep(SWEEP_MS, kept_bytes, |index, way| self.clients[*index].traffic(way));
-            closed.iter().for_each(|(index, cause)| self.check_closing(&self.clients[*index], *cause));
+            for (index, cause) in &closed {
+                self.check_eviction(&self.clients[*index], *cause);
+            }
             for (index, cause) in closed {
                 self.clients[index].close(cause, &mut self.pool, self.now_ms, &mut self.rng);
             }
@@ -88,38 +94,43 @@ impl World {
 
     fn wake(&mut self) {
         while let Some(decided) = self.pool.next_decided() {
-            let room_of = |client: &Client| Some(client.message.as_ref()?.room?.0);
+            let room_of = |client: &Client| Some(client.message.as_ref()?.reservation?.0);
             let client = self.clients.iter_mut().find(|client| room_of(client) == Some(decided));
-            client.expect("a withdrawn claim is not decided").wake(&mut self.pool, self.now_ms, &mut self.rng);
+            client.expect("a withdrawn request is not decided").wake(&mut self.pool, self.now_ms, &mut self.rng);
         }
     }
 
     fn check_limits(&self, direction: Direction) {
-        let granted = |message: &Message| message.room.filter(|_| !message.is_waiting).map(|(_, bytes)| bytes);
+        let granted = |message: &Message| match message.reservation {
+            Some((_, bytes)) if !message.is_waiting => Some(bytes),
+            _ => None,
+        };
         let charged = self.sum(direction, |_, it| it.outbox.map(|_| it.bytes + granted(it).unwrap_or(0)));
-        let claimed = self.sum(direction, |_, it| granted(it).filter(|_| it.outbox.is_none()));
-        assert_eq!(self.pool.held_bytes(direction), claimed + charged);
-        assert!(claimed <= self.size_bytes + 2 * MESSAGE_BYTES_MAX, "{claimed} of {} granted", self.size_bytes);
-        let parked = self.sum(direction, |kind, it| (kind == Kind::Request && it.is_waiting).then_some(PARKED_BYTES));
-        assert!(parked <= self.size_bytes / 4 * 5, "{parked} of {} parked", self.size_bytes);
+        let reserved = self.sum(direction, |_, it| if it.outbox.is_none() { granted(it) } else { None });
+        assert_eq!(self.pool.held_bytes(direction), reserved + charged);
+        assert!(reserved <= self.size_bytes + 2 * MESSAGE_BYTES_MAX, "{reserved} of {} granted", self.size_bytes);
+        let buffered =
+            self.sum(direction, |kind, it| (kind == Kind::Request && it.is_waiting).then_some(BUFFERED_BYTES));
+        assert!(buffered <= self.size_bytes / 4 * 5, "{buffered} of {} buffered", self.size_bytes);
         assert!(self.clients.iter().all(|client| client.longest_wait_ms <= WAIT_MS_MAX), "a wait has no end");
     }
 
-    fn check_closing(&self, client: &Client, cause: Cause) {
+    fn check_eviction(&self, client: &Client, cause: EvictionCause) {
         let has_stopped = client.plan.rate == 0 || client.has_vanished(self.now_ms);
-        let is_stuck = has_stopped || client.plan.rate < THIN_MIN || client.plan.step_bytes > 0;
+        let is_stuck = has_stopped || client.plan.rate < SLOW_RATE_MIN || client.plan.step_bytes > 0;
         let waiters = self.sum(client.direction(), |_, message| message.is_waiting.then_some(1));
-        let floors = self.sum(client.direction(), |_, message| message.room.is_none().then_some(message.bytes));
+        let unmetered =
+            self.sum(client.direction(), |_, message| message.reservation.is_none().then_some(message.bytes));
         let beyond_size = self.pool.held_bytes(client.direction()).saturating_sub(self.size_bytes);
-        let unclaimed = self.kept_bytes() + floors + beyond_size;
+        let unreserved = self.kept_bytes() + unmetered + beyond_size;
         let is_just = match cause {
-            Cause::Dead => has_stopped && client.direction() == Direction::Arriving,
-            Cause::Stalled => {
-                is_stuck && (waiters > 0 || unclaimed > self.size_bytes) || has_stopped && self.has_refused
+            EvictionCause::Dead => has_stopped && client.direction() == Direction::Inbound,
+            EvictionCause::Stalled => {
+                is_stuck && (waiters > 0 || unreserved > self.size_bytes) || has_stopped && self.has_refused
             }
-            Cause::Overrun => {
+            EvictionCause::Overrun => {
                 let has_kept_up = client.plan.rate == FAST && client.longest_wait_ms == 0 && !is_stuck;
-                unclaimed > 2 * self.size_bytes && !has_kept_up
+                unreserved > 2 * self.size_bytes && !has_kept_up
             }
         };
         assert!(is_just, "{cause:?} at {} ms: {client:?}", self.now_ms);

@@ -19,14 +19,14 @@ use crate::convert::{self, ParsedRequest, unexpected_reply};
 use crate::error::Idempotency;
 use crate::options::Call;
 use crate::route::{Router, reply_header};
-use crate::seat::{self, Purpose, Seat};
 use crate::stream_credentials::StreamCredentials;
+use crate::stream_permit::{self, Purpose, StreamPermit};
 
 /// Maximum number of holders in a message. The replica reads them without a pause.
 const HOLDERS_MAX: usize = 1_000;
 
-/// Minimum time between two looks at the queue, and its increase for each child. So an observer of a busy lock takes about
-/// a thousandth of a core, however long the queue is.
+/// Minimum time between two looks at the queue, and its increase for each child. So an observer of a busy lock takes
+/// about a thousandth of a core, however long the queue is.
 const PAUSE: Duration = Duration::from_millis(10);
 const PAUSE_PER_CHILD: Duration = Duration::from_micros(100);
 
@@ -39,7 +39,7 @@ struct Observer {
     looked: (Zxid, Instant),
     /// The holders in the last message, and the number of further ones.
     sent: Option<(Vec<v1::Holder>, u32)>,
-    seat: Seat,
+    permit: StreamPermit,
 }
 
 pub(super) fn begin(
@@ -60,7 +60,7 @@ pub(super) fn begin(
     call.session = None;
     let observer = Observer {
         handles: Arc::clone(&router.handles),
-        seat: Seat::take(router, call.traffic.as_ref(), Purpose::Other)?,
+        permit: StreamPermit::acquire(router, call.traffic.as_ref(), Purpose::Other)?,
         directory: Directory::open(router, call, path),
         first_list: Some(list),
         looked: (Zxid::ZERO, Instant::now()),
@@ -84,7 +84,7 @@ impl Observer {
                 Some(list) => list,
                 None => {
                     // Not earlier: a caller that only asks who holds the lock needs no more than the first message.
-                    self.seat.use_for(Purpose::Subscription)?;
+                    self.permit.use_for(Purpose::Subscription)?;
                     self.wait().await?;
                     self.directory.list()?
                 }
@@ -112,10 +112,10 @@ impl Observer {
     async fn wait(&mut self) -> Result<(), Error> {
         let (path, (zxid, next_at)) = (self.directory.path.clone(), self.looked);
         self.directory.watch(&[&path], WatchScope::Children, zxid).await?;
-        let leaves = poll_fn(|cx| if self.seat.poll_leave(cx) { Poll::Ready(()) } else { Poll::Pending });
+        let leaves = poll_fn(|cx| if self.permit.poll_leave(cx) { Poll::Ready(()) } else { Poll::Pending });
         tokio::select! {
             changed = self.directory.changed() => changed?,
-            () = leaves => return Err(seat::left()),
+            () = leaves => return Err(stream_permit::left()),
         }
         self.directory.watch(&[], WatchScope::Children, zxid).await?;
         sleep_until(next_at).await;

@@ -1,7 +1,7 @@
 //! `NetworkRequests`: receives the messages of a call over the network.
 //!
-//! A large message is read only when it has room for its whole length. Until then the stream's window is withheld, and
-//! the other streams of the connection go on. Once a message has begun, the client owes its rest.
+//! A large message is read only when its whole length is reserved. Until then the stream's window is withheld, and
+//! the other streams of the connection go on. Once a message has begun, its rest is the backlog of the client.
 
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -9,7 +9,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
-use quorate_net::flow::{Claiming, Direction, FLOOR_BYTES, Owed, Room};
+use quorate_net::flow::{Backlog, Direction, PendingReservation, Reservation, UNMETERED_BYTES};
 use quorate_proto::rpc::framing::{Ending, Messages, PREFIX_BYTES};
 use quorate_types::{Code, Error};
 use tokio::time::Sleep;
@@ -35,18 +35,18 @@ pub(crate) struct NetworkRequests {
     /// `None` unless the next message is large or incomplete.
     arrival: Option<Box<Arrival>>,
     /// Of the last message, until the next one is asked for.
-    pub(crate) room: Option<Room>,
+    pub(crate) reservation: Option<Reservation>,
     /// Otherwise a large message waits, without a wake-up.
-    pub(crate) may_claim: bool,
+    pub(crate) may_reserve: bool,
 }
 
 #[derive(Default)]
 struct Arrival {
-    needs_room: bool,
-    claiming: Option<Claiming>,
-    room: Option<Room>,
+    needs_reservation: bool,
+    pending: Option<PendingReservation>,
+    reservation: Option<Reservation>,
     late: Option<Pin<Box<Sleep>>>,
-    owed: Option<Owed>,
+    backlog: Option<Backlog>,
     moved_bytes: usize,
 }
 
@@ -63,7 +63,7 @@ impl NetworkRequests {
             body.reset_on_drop();
         }
         let messages = Messages::new(body, Ending::Body, bytes_max);
-        NetworkRequests { messages, link, count, arrival: None, room: None, may_claim: true }
+        NetworkRequests { messages, link, count, arrival: None, reservation: None, may_reserve: true }
     }
 
     /// Receives the only message of a call.
@@ -90,18 +90,20 @@ impl NetworkRequests {
         }
     }
 
-    pub(crate) fn waits_for_room(&self) -> bool {
-        self.arrival.as_ref().is_some_and(|arrival| arrival.needs_room)
+    pub(crate) fn awaits_reservation(&self) -> bool {
+        self.arrival.as_ref().is_some_and(|arrival| arrival.needs_reservation)
     }
 
-    /// The client owes nothing until the next poll, because the server does not read.
+    /// The client has no backlog until the next poll, because the server does not read.
     pub(crate) fn pause(&mut self) {
-        self.arrival.iter_mut().flat_map(|arrival| &mut arrival.owed).for_each(|owed| owed.set(0));
+        if let Some(backlog) = self.arrival.as_mut().and_then(|arrival| arrival.backlog.as_mut()) {
+            backlog.set(0);
+        }
     }
 
     /// Returns `None` after the last message.
     pub(super) fn poll_encoded(&mut self, cx: &mut Context<'_>) -> Poll<Result<Option<Bytes>, Status>> {
-        self.room = None;
+        self.reservation = None;
         let length = match self.messages.poll_length(cx).map_err(receive_failure)? {
             Poll::Ready(Some(length)) => length,
             Poll::Ready(None) => return Poll::Ready(Ok(None)),
@@ -110,48 +112,57 @@ impl NetworkRequests {
             }
             Poll::Pending => return self.poll_closed(0, cx).map(Err),
         };
-        if length > FLOOR_BYTES {
-            ready!(self.poll_room(length, cx))?;
+        if length > UNMETERED_BYTES {
+            ready!(self.poll_reservation(length, cx))?;
         }
         let Poll::Ready(message) = self.messages.poll_next(cx).map_err(receive_failure)? else {
             return self.poll_closed(length, cx).map(Err);
         };
         if let Some(arrival) = self.arrival.take() {
             if let Some(account) = &self.link.account {
-                account.moved(Direction::Arriving, PREFIX_BYTES + length - arrival.moved_bytes);
+                account.record_progress(Direction::Inbound, PREFIX_BYTES + length - arrival.moved_bytes);
             }
-            self.room = arrival.room;
+            self.reservation = arrival.reservation;
         }
         Poll::Ready(Ok(message))
     }
 
-    fn poll_room(&mut self, length: usize, cx: &mut Context<'_>) -> Poll<Result<(), Status>> {
+    fn poll_reservation(&mut self, length: usize, cx: &mut Context<'_>) -> Poll<Result<(), Status>> {
         let link = &mut self.link;
         let arrival = self.arrival.get_or_insert_default();
-        if arrival.room.is_none() {
-            (arrival.needs_room, arrival.owed) = (true, None);
-            if arrival.claiming.is_none() && !self.may_claim {
+        if arrival.reservation.is_none() {
+            arrival.needs_reservation = true;
+            arrival.backlog = None;
+            if arrival.pending.is_none() && !self.may_reserve {
                 return Poll::Pending;
             }
-            let parked_bytes = length.min(link.network.stream_window_bytes);
-            let claim = || link.account().claim(Direction::Arriving, length, parked_bytes);
-            let claimed = ready!(Pin::new(arrival.claiming.get_or_insert_with(claim)).poll(cx));
-            (arrival.needs_room, arrival.claiming) = (false, None);
-            arrival.room = Some(claimed.map_err(|refused| incomplete_message(&refused.into()))?);
+            let buffered_bytes = length.min(link.network.stream_window_bytes);
+            let reserve = || link.account().reserve(Direction::Inbound, length, buffered_bytes);
+            let reserved = ready!(Pin::new(arrival.pending.get_or_insert_with(reserve)).poll(cx));
+            arrival.needs_reservation = false;
+            arrival.pending = None;
+            arrival.reservation = Some(reserved.map_err(|refused| incomplete_message(&refused.into()))?);
         }
         Poll::Ready(Ok(()))
     }
 
-    /// Lets the client owe the rest of a message of `length` bytes. Ready when the pool has closed the call.
+    /// Counts the rest of a message of `length` bytes as backlog. Ready when the pool has evicted the call.
     fn poll_closed(&mut self, length: usize, cx: &mut Context<'_>) -> Poll<Status> {
         let link = &mut self.link;
         let arrival = self.arrival.get_or_insert_default();
         if link.account.is_none() {
             ready!(arrival.late.get_or_insert_with(|| Box::pin(tokio::time::sleep(LATE))).as_mut().poll(cx));
         }
-        let (account, begun_bytes) = (link.account(), self.messages.begun_bytes());
-        account.moved(Direction::Arriving, begun_bytes - std::mem::replace(&mut arrival.moved_bytes, begun_bytes));
-        arrival.owed.get_or_insert_with(|| account.owed(Direction::Arriving)).set(PREFIX_BYTES + length - begun_bytes);
+        let account = link.account();
+        let begun_bytes = self.messages.begun_bytes();
+        account.record_progress(
+            Direction::Inbound,
+            begun_bytes - std::mem::replace(&mut arrival.moved_bytes, begun_bytes),
+        );
+        arrival
+            .backlog
+            .get_or_insert_with(|| account.backlog(Direction::Inbound))
+            .set(PREFIX_BYTES + length - begun_bytes);
         if !link.is_closed() {
             return Poll::Pending;
         }

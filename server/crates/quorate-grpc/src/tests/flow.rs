@@ -1,4 +1,4 @@
-//! Tests of large messages: they wait for room, are not copied, and a slow client delays only itself.
+//! Tests of large messages: they wait for memory, are not copied, and a slow client delays only itself.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use futures_util::{StreamExt as _, stream};
 use http_body::Frame;
 use http_body_util::{BodyExt as _, Full, StreamBody};
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use quorate_net::flow::{Direction, Room};
+use quorate_net::flow::{Direction, Reservation};
 use quorate_net::threads::ApiThreads;
 use quorate_proto::rpc::framing;
 use quorate_proto::v1;
@@ -61,7 +61,7 @@ fn post(path: &str, content_type: &str, frame: Bytes) -> http::Request<Body> {
     http::Request::post(path).header("content-type", content_type).body(Body::new(Full::new(frame))).unwrap()
 }
 
-fn take_all_room(driver: &MockDriver, direction: Direction) -> Room {
+fn reserve_all(driver: &MockDriver, direction: Direction) -> Reservation {
     driver.flow().open(None, |_| {}).charge(direction, 1 << 30)
 }
 
@@ -79,10 +79,10 @@ async fn check_read(driver: &mut MockDriver, client: &Client, value: Bytes) {
 #[tokio::test(start_paused = true)]
 async fn thin_upload_finishes() {
     let (mut driver, client) = MockDriver::remote().await;
-    let pieces: Vec<_> = framing::encode(&create()).chunks(9_000).map(Bytes::copy_from_slice).collect();
-    let frames = stream::iter(pieces).then(async |piece| {
+    let chunks: Vec<_> = framing::encode(&create()).chunks(9_000).map(Bytes::copy_from_slice).collect();
+    let frames = stream::iter(chunks).then(async |chunk| {
         sleep(SECOND).await;
-        Ok::<_, Status>(Frame::data(piece))
+        Ok::<_, Status>(Frame::data(chunk))
     });
     tokio::spawn(async move { answer(&mut driver, created()).await });
     assert_eq!(response_headers(client, CREATE, Body::new(StreamBody::new(frames))).await["grpc-status"], "0");
@@ -111,8 +111,8 @@ async fn stalled_stream_loses_its_connection_without_a_reset_and_only_in_a_short
     let stalled = tokio::join!(call, answer(&mut driver, data(&value))).0.unwrap().into_body();
     sleep(600 * SECOND).await;
     assert!(!value.is_unique());
-    let _all = take_all_room(&driver, Direction::Leaving);
-    driver.flow().open(None, drop).claim_transfer(value.len()).await.unwrap_err();
+    let _all = reserve_all(&driver, Direction::Outbound);
+    driver.flow().open(None, drop).reserve_transfer(value.len()).await.unwrap_err();
     let error = format!("{:?}", stalled.collect().await.unwrap_err());
     assert!(value.is_unique() && error.contains("BrokenPipe"), "{error}");
 }
@@ -125,8 +125,8 @@ async fn relayed_stream_is_reset_alone_and_only_in_a_shortage() {
     let stalled = tokio::join!(client.call(request), answer(&mut driver, data(&value))).0.unwrap().into_body();
     sleep(100 * SECOND).await;
     assert!(!value.is_unique());
-    let all = take_all_room(&driver, Direction::Leaving);
-    driver.flow().open(None, drop).claim_transfer(value.len()).await.unwrap_err();
+    let all = reserve_all(&driver, Direction::Outbound);
+    driver.flow().open(None, drop).reserve_transfer(value.len()).await.unwrap_err();
     drop(all);
     assert!(value.is_unique() && stalled.collect().await.is_err());
     check_read(&mut driver, &client, value).await;
@@ -162,9 +162,10 @@ async fn socket_may_be_read_slowly_but_has_to_be_read() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn read_waits_for_room_without_its_reply() {
+async fn read_waits_for_memory_without_its_reply() {
     let ((mut driver, client), value) = (MockDriver::remote().await, large());
-    let (all, mut znodes) = (take_all_room(&driver, Direction::Leaving), ZnodeServiceClient::new(client.clone()));
+    let all = reserve_all(&driver, Direction::Outbound);
+    let mut znodes = ZnodeServiceClient::new(client.clone());
     let reading = tokio::spawn(async move { znodes.get(get()).await });
     answer(&mut driver, data(&value)).await;
     sleep(10 * SECOND).await;
@@ -176,9 +177,9 @@ async fn read_waits_for_room_without_its_reply() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn write_that_never_gets_room_is_throttled() {
+async fn write_that_never_gets_memory_is_throttled() {
     let (driver, client) = MockDriver::remote().await;
-    let _all = take_all_room(&driver, Direction::Arriving);
+    let _all = reserve_all(&driver, Direction::Inbound);
     let status = ZnodeServiceClient::new(client).create(create()).await.unwrap_err();
     check_status(&status, tonic::Code::ResourceExhausted, "THROTTLED");
 }
@@ -186,22 +187,22 @@ async fn write_that_never_gets_room_is_throttled() {
 #[tokio::test(start_paused = true)]
 async fn replies_flow_while_a_write_waits_and_requests_while_a_reply_waits() {
     let ((mut driver, client), (requests, stream)) = (MockDriver::remote().await, requests());
-    let [arriving, leaving] = Direction::BOTH.map(|direction| take_all_room(&driver, direction));
+    let [inbound, outbound] = Direction::BOTH.map(|direction| reserve_all(&driver, direction));
     let mut responses = SessionServiceClient::new(client).channel(stream).await.unwrap().into_inner();
     let (outbox, _) = driver.opened().await;
     requests.send(on_channel(Operation::Get(get())));
     outbox.reply(driver.batch().await[0].0, Zxid(6), Ok(data(&large())));
-    // Longer than one claim waits.
+    // Longer than one request for a reservation waits.
     assert!(timeout(20 * SECOND, responses.message()).await.is_err());
     requests.send(on_channel(Operation::Get(get())));
     let (second, _) = timeout(SECOND, driver.batch()).await.unwrap()[0];
     requests.send(on_channel(Operation::Create(create())));
-    drop(leaving);
+    drop(outbound);
     responses.message().await.unwrap().unwrap();
     assert!(timeout(5 * SECOND, driver.batch()).await.is_err());
     outbox.reply(second, Zxid(6), Ok(data(&large())));
     responses.message().await.unwrap().unwrap();
-    drop(arriving);
+    drop(inbound);
     let (write, _) = driver.batch().await[0];
     assert!(!driver.flow().report().holders.is_empty());
     outbox.reply(write, Zxid(7), Ok(created()));
@@ -212,7 +213,7 @@ async fn replies_flow_while_a_write_waits_and_requests_while_a_reply_waits() {
 #[tokio::test(start_paused = true)]
 async fn small_replies_do_not_add_up_to_one_that_waits() {
     let ((mut driver, client), (requests, stream)) = (MockDriver::remote().await, requests());
-    let _all = take_all_room(&driver, Direction::Leaving);
+    let _all = reserve_all(&driver, Direction::Outbound);
     let mut responses = SessionServiceClient::new(client).channel(stream).await.unwrap().into_inner();
     let (outbox, _) = driver.opened().await;
     let operations = (0..3).flat_map(|_| on_channel(Operation::Get(get())).operations).collect();
@@ -244,8 +245,8 @@ async fn relayed_tree_may_pause_for_as_long_as_a_thin_client_needs() {
     deliver(value.clone());
     for (pause, is_reset) in [(100 * SECOND, false), (500 * SECOND, true)] {
         sleep(pause).await;
-        let _all = take_all_room(&driver, Direction::Leaving);
-        driver.flow().open(None, drop).claim_transfer(value.len()).await.unwrap_err();
+        let _all = reserve_all(&driver, Direction::Outbound);
+        driver.flow().open(None, drop).reserve_transfer(value.len()).await.unwrap_err();
         assert_eq!(value.is_unique(), is_reset);
     }
 }

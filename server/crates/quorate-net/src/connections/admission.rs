@@ -1,4 +1,5 @@
-//! `Admission`: the limits for the connections of a port.
+//! `Admission`: decides whether a port accepts one more connection, by its own limit, by the open files of the process,
+//! and by memory.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -7,24 +8,25 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::connection::Connection;
 use crate::log_rate_limiter::LogRateLimiter;
-use crate::memory::{Charge, PROCESS, Use};
+use crate::memory::{Category, Charge, PROCESS};
 
 pub struct Admission {
-    /// The port's own limit and that of the process, each with its maximum.
+    /// Two limits on the number of connections, each with its size: that of this port, and that of all ports together.
     limits: [(Arc<Semaphore>, usize); 2],
     connection_bytes: Option<usize>,
     log_limiter: LogRateLimiter,
 }
 
-/// Counts a connection until it is dropped.
+/// The permit of one connection, which counts in the limits until this value is dropped.
 pub struct Admitted {
     _permits: [OwnedSemaphorePermit; 2],
     _memory: Option<Charge>,
 }
 
 impl Admission {
-    /// `shared` are the permits of all ports of the process, see [`super::descriptors`]. `connection_bytes` is the memory
-    /// of a connection, and `None` at a port for probes, which has to answer at the limit of memory, too.
+    /// `shared` has a permit for each file descriptor that the ports of this process may use together.
+    /// `connection_bytes` is the estimated memory of one connection. It is `None` for a port of health probes, which
+    /// has to answer even if the process is at its limit of memory.
     pub fn new(connections_max: usize, shared: &Arc<Semaphore>, connection_bytes: Option<usize>) -> Admission {
         let own = Arc::new(Semaphore::new(connections_max.min(Semaphore::MAX_PERMITS)));
         let limits = [&own, shared].map(|permits| (Arc::clone(permits), permits.available_permits()));
@@ -34,10 +36,12 @@ impl Admission {
     /// Returns `None`, and logs why, if the connection has to be closed.
     pub fn admit(&self, connection: &Connection) -> Option<Admitted> {
         let acquired = self.limits.each_ref().map(|(permits, _)| Arc::clone(permits).try_acquire_owned());
-        let memory = self.connection_bytes.map(|bytes| PROCESS.admit(Use::Connections, bytes)).transpose();
+        let memory = self.connection_bytes.map(|bytes| PROCESS.admit(Category::Connections, bytes)).transpose();
         let remedy = match (acquired, memory) {
             ([Ok(own), Ok(shared)], Ok(memory)) => {
-                self.limits.iter().for_each(|(permits, max)| connection.note_limit(permits.available_permits(), *max));
+                for (permits, max) in &self.limits {
+                    connection.note_limit(permits.available_permits(), *max);
+                }
                 return Some(Admitted { _permits: [own, shared], _memory: memory });
             }
             ([Err(_), _], Ok(None)) => "too many probes at once: send other calls to the ports of the APIs",

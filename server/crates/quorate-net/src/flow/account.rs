@@ -1,4 +1,4 @@
-//! `Account`: the part that one connection or stream has in the pool.
+//! `Account`: the entry of one connection or stream in the pool, and the counters by which the pool sees its progress.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -6,12 +6,13 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::sync::{Arc, OnceLock};
 
-use quorate_flow::{AccountId, Cause, Claim, Direction, Traffic};
+use quorate_flow::{AccountId, Direction, EvictionCause, ReservationRequest, Traffic};
 use quorate_types::TenantName;
 
 use super::{Client, Flow};
 
-/// Clones are the same account, which ends with the last of them, and of its [`super::Room`]s and [`Owed`]s.
+/// Clones refer to the same account. Each [`super::Reservation`] and each [`Backlog`] holds a clone, and the account is
+/// closed when the last clone is dropped.
 #[derive(Clone, Debug)]
 pub struct Account(Arc<Registration>);
 
@@ -22,35 +23,38 @@ struct Registration {
     peer: Arc<Peer>,
 }
 
-/// What the pool sees of an account.
+/// What the pool keeps for an account: who the client is, its counters, and the function that disconnects it.
 pub(super) struct Peer {
     pub(super) address: Option<SocketAddr>,
     tenant: OnceLock<TenantName>,
+    /// Indexed by [`Direction`].
     counters: [Counters; 2],
-    pub(super) close: Box<dyn Fn(Cause) + Send + Sync>,
+    pub(super) close: Box<dyn Fn(EvictionCause) + Send + Sync>,
 }
 
-/// See [`Traffic`].
+/// The fields of [`Traffic`] as atomics, so that a connection can update them while another thread sweeps the pool.
 #[derive(Default)]
 pub(super) struct Counters {
-    moved: AtomicU64,
-    owed: AtomicUsize,
-    pub(super) floor: AtomicUsize,
+    transferred_bytes: AtomicU64,
+    backlog_bytes: AtomicUsize,
+    pub(super) unmetered_bytes: AtomicUsize,
     reads_ahead: AtomicBool,
 }
 
-/// Bytes that only wait for the peer: to be taken, or to be sent. Time counts against a peer only while it owes some.
+/// Bytes for which the server waits until the client reads or sends them. They count in the account until this value is
+/// dropped. A client without a backlog is idle, and can never be stalled.
 #[derive(Debug)]
-pub struct Owed {
+pub struct Backlog {
     pub(super) account: Account,
     direction: Direction,
     pub(super) bytes: usize,
 }
 
 impl Flow {
-    /// Opens an account, which takes the lock of the pool. `close` has to free its memory without help from the peer,
-    /// and must not own the account.
-    pub fn open(&self, address: Option<SocketAddr>, close: impl Fn(Cause) + Send + Sync + 'static) -> Account {
+    /// Opens an account, which takes the lock of the pool. The pool calls `close` to evict the client. That function
+    /// has to free the account's memory without help from the client. It must not own the account, which would never
+    /// end.
+    pub fn open(&self, address: Option<SocketAddr>, close: impl Fn(EvictionCause) + Send + Sync + 'static) -> Account {
         let peer =
             Arc::new(Peer { address, tenant: OnceLock::new(), counters: Default::default(), close: Box::new(close) });
         let id = self.change(|state| state.pool.open(Arc::clone(&peer)));
@@ -59,24 +63,24 @@ impl Flow {
 }
 
 impl Account {
-    /// Later room counts for this tenant. An account stays in its first tenant.
+    /// Makes all later reservations of this account count for `tenant`. Only the first call has an effect.
     pub fn enter_tenant(&self, tenant: &TenantName) {
         self.0.peer.tenant.get_or_init(|| tenant.clone());
     }
 
-    /// See [`Traffic::reads_ahead`].
+    /// Says whether the client is a gateway that reads in bursts, and may therefore pause without counting as stalled.
     pub fn set_reads_ahead(&self, reads_ahead: bool) {
-        self.counters(Direction::Leaving).reads_ahead.store(reads_ahead, Relaxed);
+        self.counters(Direction::Outbound).reads_ahead.store(reads_ahead, Relaxed);
     }
 
-    /// Notes bytes that the peer has sent or taken.
-    pub fn moved(&self, direction: Direction, bytes: usize) {
-        self.counters(direction).moved.fetch_add(bytes as u64, Relaxed);
+    /// Records that the client has sent or read this many more bytes.
+    pub fn record_progress(&self, direction: Direction, bytes: usize) {
+        self.counters(direction).transferred_bytes.fetch_add(bytes as u64, Relaxed);
     }
 
-    /// Begins at 0. The peer owes the sum of all of these.
-    pub fn owed(&self, direction: Direction) -> Owed {
-        Owed { account: self.clone(), direction, bytes: 0 }
+    /// Returns a new, empty backlog. An account can have several, and the pool sees their sum.
+    pub fn backlog(&self, direction: Direction) -> Backlog {
+        Backlog { account: self.clone(), direction, bytes: 0 }
     }
 
     pub(super) fn flow(&self) -> &Flow {
@@ -87,9 +91,9 @@ impl Account {
         &self.0.peer.counters[direction as usize]
     }
 
-    pub(super) fn claim_of(&self, direction: Direction, bytes: usize, parked_bytes: usize) -> Claim {
+    pub(super) fn request(&self, direction: Direction, bytes: usize, buffered_bytes: usize) -> ReservationRequest {
         let tenant = self.0.peer.tenant.get().cloned();
-        Claim { account: self.0.id, tenant, direction, bytes, parked_bytes, drains_account: false }
+        ReservationRequest { account: self.0.id, tenant, direction, bytes, buffered_bytes, drains_account: false }
     }
 }
 
@@ -101,12 +105,12 @@ impl Drop for Registration {
 
 impl Peer {
     pub(super) fn traffic(&self, direction: Direction) -> Traffic {
-        let Counters { moved, owed, floor, reads_ahead } = &self.counters[direction as usize];
+        let counters = &self.counters[direction as usize];
         Traffic {
-            moved_bytes: moved.load(Relaxed),
-            owed_bytes: owed.load(Relaxed),
-            floor_bytes: floor.load(Relaxed),
-            reads_ahead: reads_ahead.load(Relaxed),
+            transferred_bytes: counters.transferred_bytes.load(Relaxed),
+            backlog_bytes: counters.backlog_bytes.load(Relaxed),
+            unmetered_bytes: counters.unmetered_bytes.load(Relaxed),
+            reads_ahead: counters.reads_ahead.load(Relaxed),
         }
     }
 
@@ -114,8 +118,9 @@ impl Peer {
         Client { address: self.address, tenant: self.tenant.get().cloned() }
     }
 
-    pub(super) fn log_closing(&self, cause: Cause) {
-        let (peer, tenant) = (self.address.map(tracing::field::display), self.tenant.get().map(TenantName::as_str));
+    pub(super) fn log_eviction(&self, cause: EvictionCause) {
+        let peer = self.address.map(tracing::field::display);
+        let tenant = self.tenant.get().map(TenantName::as_str);
         tracing::info!(peer, tenant, cause = cause.name(), "closed: the client sends or reads too slowly");
     }
 }
@@ -126,16 +131,16 @@ impl fmt::Debug for Peer {
     }
 }
 
-impl Owed {
+impl Backlog {
     pub fn set(&mut self, bytes: usize) {
         if bytes != self.bytes {
-            self.account.counters(self.direction).owed.fetch_add(bytes.wrapping_sub(self.bytes), Relaxed);
+            self.account.counters(self.direction).backlog_bytes.fetch_add(bytes.wrapping_sub(self.bytes), Relaxed);
             self.bytes = bytes;
         }
     }
 }
 
-impl Drop for Owed {
+impl Drop for Backlog {
     fn drop(&mut self) {
         self.set(0);
     }

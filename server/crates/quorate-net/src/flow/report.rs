@@ -1,4 +1,4 @@
-//! `Report`: who waits for the pool, who holds it, and who was closed, for `quorate status` and the metrics.
+//! `Report`: who waits for memory, who holds it, and who was evicted, for `quorate status` and the metrics.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
@@ -9,28 +9,29 @@ use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::MetricType::{Counter, Gauge};
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
-use quorate_flow::{Cause, Tenant, TenantUse};
+use quorate_flow::{EvictionCause, Tenant, TenantUsage};
 use tokio::time::Instant;
 
 use super::{Flow, State};
 use crate::memory::PROCESS;
 
-/// Clients in each list of a report: enough to see what they have in common.
+/// The length of a report's two lists of clients: those that hold the most memory, and those that were evicted last.
+/// That is enough for an operator to see a pattern.
 const LISTED_MAX: usize = 5;
 
-/// Its figures are sums of both directions.
+/// The state of the pool at one moment. Except for its size, the figures are sums over both directions.
 #[derive(Clone, Debug)]
 pub struct Report {
-    /// Of each direction.
+    /// The size of one budget. Both directions have the same.
     pub size_bytes: usize,
-    /// For how long the oldest claim has waited.
+    /// For how long the oldest request for a reservation has waited.
     pub wait_ms: u64,
     pub refused: u64,
-    /// Only those that hold or wait.
-    pub tenants: BTreeMap<Tenant, TenantUse>,
-    /// With their room, the largest first.
+    /// The tenants that hold memory or wait for it.
+    pub tenants: BTreeMap<Tenant, TenantUsage>,
+    /// The clients that hold the most memory, each with its bytes, the largest first.
     pub holders: Vec<(Client, usize)>,
-    pub closings: Closings,
+    pub evictions: Evictions,
 }
 
 #[derive(Clone, Debug)]
@@ -40,17 +41,18 @@ pub struct Client {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Closings {
-    /// By [`Cause`].
-    pub counts: [u64; Cause::ALL.len()],
-    /// Only those that a shortage has caused, the latest first.
-    pub latest: VecDeque<(Client, Cause, Instant)>,
+pub struct Evictions {
+    /// The number of evictions since the process started, indexed by [`EvictionCause`].
+    pub counts: [u64; EvictionCause::ALL.len()],
+    /// The most recent evictions that a shortage has caused, the latest first. Dead clients are left out, because they
+    /// are no sign of a shortage.
+    pub latest: VecDeque<(Client, EvictionCause, Instant)>,
 }
 
-impl Closings {
-    pub(super) fn add(&mut self, client: Client, cause: Cause) {
+impl Evictions {
+    pub(super) fn add(&mut self, client: Client, cause: EvictionCause) {
         self.counts[cause as usize] += 1;
-        if cause != Cause::Dead {
+        if cause != EvictionCause::Dead {
             self.latest.push_front((client, cause, Instant::now()));
             self.latest.truncate(LISTED_MAX);
         }
@@ -59,21 +61,21 @@ impl Closings {
 
 impl Flow {
     pub fn report(&self) -> Report {
-        let State { pool, closings, .. } = &*self.0.state.lock();
+        let State { pool, evictions, .. } = &*self.0.state.lock();
         Report {
             size_bytes: pool.size_bytes(),
             wait_ms: pool.wait_ms(),
             refused: pool.refused(),
-            tenants: pool.uses(),
+            tenants: pool.usage(),
             holders: pool.holders().take(LISTED_MAX).map(|(peer, bytes)| (peer.client(), bytes)).collect(),
-            closings: closings.clone(),
+            evictions: evictions.clone(),
         }
     }
 }
 
 impl Collector for Flow {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let Report { size_bytes, wait_ms, refused, tenants, closings, .. } = self.report();
+        let Report { size_bytes, wait_ms, refused, tenants, evictions, .. } = self.report();
         let gauge = |value: usize| ConstGauge::new(value as i64);
 
         let help = "Memory within which the process stays; 0 for no limit";
@@ -86,21 +88,23 @@ impl Collector for Flow {
 
         let help = "Memory for large messages, in each direction";
         gauge(size_bytes).encode(encoder.encode_descriptor("pool_size_bytes", help, None, Gauge)?)?;
-        // The port for probes must not reveal the names of tenants.
-        let sum = |part: fn(&TenantUse) -> usize| gauge(tenants.values().map(part).sum());
+        // Only sums are exported. The port for probes needs no credentials, so its metrics must not name tenants.
+        let sum = |part: fn(&TenantUsage) -> usize| gauge(tenants.values().map(part).sum());
         let help = "Memory that large messages hold, in both directions";
         sum(|used| used.held_bytes).encode(encoder.encode_descriptor("pool_held_bytes", help, None, Gauge)?)?;
         let help = "Large messages that wait for memory";
         sum(|used| used.waiters).encode(encoder.encode_descriptor("pool_waiting", help, None, Gauge)?)?;
-        let (help, wait) = ("Longest present wait for memory", ConstGauge::new(wait_ms as f64 / 1e3));
+        let help = "Longest present wait for memory";
+        let wait = ConstGauge::new(wait_ms as f64 / 1e3);
         wait.encode(encoder.encode_descriptor("pool_wait_seconds", help, None, Gauge)?)?;
 
         let help = "Large messages that have not got memory in time";
         ConstCounter::new(refused).encode(encoder.encode_descriptor("pool_refused", help, None, Counter)?)?;
         let help = "Connections and streams closed because their clients were too slow";
         let mut family = encoder.encode_descriptor("pool_closed", help, None, Counter)?;
-        Cause::ALL.into_iter().zip(closings.counts).try_for_each(|(cause, count)| {
-            ConstCounter::new(count).encode(family.encode_family(&[("cause", cause.name())])?)
-        })
+        for (cause, count) in EvictionCause::ALL.into_iter().zip(evictions.counts) {
+            ConstCounter::new(count).encode(family.encode_family(&[("cause", cause.name())])?)?;
+        }
+        Ok(())
     }
 }

@@ -1,4 +1,4 @@
-//! Tests of the room that the uses of memory leave each other.
+//! Tests of the memory that the categories leave each other.
 
 use super::*;
 use crate::connections::connection::{HTTP2_BYTES, PLAIN_BYTES, TLS_BYTES};
@@ -13,37 +13,38 @@ fn with_limit(mib: u64) -> &'static Memory {
 #[test]
 fn subscribers_leave_room_and_yield_to_znodes() {
     let memory = with_limit(1024);
-    let mut subscribers: Vec<_> = std::iter::from_fn(|| memory.admit(Use::Subscribers, MIB).ok()).collect();
-    let others = [Use::Waits, Use::Connections, Use::Streams, Use::Requests];
-    assert!(others.iter().all(|kind| memory.has_room(*kind)) && !memory.has_too_many_subscribers());
+    let mut subscribers: Vec<_> = std::iter::from_fn(|| memory.admit(Category::Subscribers, MIB).ok()).collect();
+    let others = [Category::LockWaits, Category::Connections, Category::OtherStreams, Category::Requests];
+    assert!(others.iter().all(|kind| memory.can_admit(*kind)) && !memory.has_too_many_subscribers());
     for znodes_mib in [500, 2_000] {
-        memory.set(Use::Znodes, znodes_mib * MIB);
-        assert!(!memory.has_room(Use::Connections));
+        memory.set(Category::Znodes, znodes_mib * MIB);
+        assert!(!memory.can_admit(Category::Connections));
         subscribers.retain(|_| !memory.has_too_many_subscribers());
-        assert!(!subscribers.is_empty() && others.iter().all(|kind| memory.has_room(*kind)));
+        assert!(!subscribers.is_empty() && others.iter().all(|kind| memory.can_admit(*kind)));
     }
 }
 
 #[test]
 fn measurements_and_charges_add_up() {
     let memory = with_limit(256);
-    let charge = memory.charge(Use::Unsent, 1);
-    [50, 20].into_iter().for_each(|bytes| memory.set(Use::Unsent, bytes));
-    assert_eq!(memory.used(Use::Unsent), 21);
+    let charge = memory.charge(Category::UnsentReplies, 1);
+    memory.set(Category::UnsentReplies, 50);
+    memory.set(Category::UnsentReplies, 20);
+    assert_eq!(memory.used(Category::UnsentReplies), 21);
     drop(charge);
-    assert_eq!(memory.used(Use::Unsent), 20);
+    assert_eq!(memory.used(Category::UnsentReplies), 20);
 }
 
 #[test]
 fn small_server_has_room_for_many_transfers() {
     for (znodes_mib, readers) in [(1, 1_000), (170, 100)] {
         let memory = with_limit(256);
-        memory.set(Use::Znodes, znodes_mib * MIB);
-        memory.set(Use::Connections, readers * (PLAIN_BYTES + HTTP2_BYTES + TLS_BYTES));
-        memory.set(Use::Subscribers, readers * 16 * 1024);
+        memory.set(Category::Znodes, znodes_mib * MIB);
+        memory.set(Category::Connections, readers * (PLAIN_BYTES + HTTP2_BYTES + TLS_BYTES));
+        memory.set(Category::Subscribers, readers * 16 * 1024);
         let flow = Flow::with_size(memory.share(), DEAD_AFTER);
-        let claim = |_| flow.open(None, drop).claim_transfer(TRANSFER_BYTES + 1024);
-        let _claims: Vec<_> = (0..readers).map(claim).collect();
+        let reserve = |_| flow.open(None, drop).reserve_transfer(TRANSFER_BYTES + 1024);
+        let _reservations: Vec<_> = (0..readers).map(reserve).collect();
         assert_eq!(flow.report().tenants[&None].waiters, 0, "of {readers}");
     }
 }

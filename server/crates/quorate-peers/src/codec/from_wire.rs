@@ -4,7 +4,7 @@ use bytes::Bytes;
 use prost::Message as _;
 use quorate_proto::peer::v1;
 use quorate_types::codec::Reader;
-use quorate_types::{Epoch, FoundingId, Frame, LogPosition, Role, ServerId, TimelineId, Zxid};
+use quorate_types::{Epoch, Frame, IncarnationId, LogPosition, Role, ServerId, TimelineId, Zxid};
 use quorate_zab::{
     Ancestor, Digest, Lineage, Members, Message, Notification, Plan, Provenance, Refusal, Vote, VotingStatus,
 };
@@ -179,18 +179,18 @@ fn server(id: u32) -> Result<ServerId, DecodeError> {
     super::server_id(id).ok_or(DecodeError::Invalid("server id"))
 }
 
-fn provenance(founding_id: Option<u64>, wire: Option<v1::Provenance>) -> Box<Provenance> {
+fn provenance(incarnation_id: Option<u64>, wire: Option<v1::Provenance>) -> Box<Provenance> {
     let knows_recoveries = wire.is_some();
     let wire = wire.unwrap_or_default();
     let ancestor = |wire: v1::Ancestor| Ancestor {
-        founding_id: wire.founding_id.map(FoundingId),
+        incarnation_id: wire.founding_id.map(IncarnationId),
         timeline: wire.timeline_id.map(TimelineId),
         zxid: Zxid(wire.zxid),
     };
     let lineage = Lineage {
-        founding_id: founding_id.map(FoundingId),
+        incarnation_id: incarnation_id.map(IncarnationId),
         ancestors: wire.ancestors.into_iter().map(ancestor).collect(),
-        overruled: wire.overruled_ids.into_iter().map(FoundingId).collect(),
+        overruled: wire.overruled_ids.into_iter().map(IncarnationId).collect(),
     };
     let timelines = wire.timeline_ids.into_iter().map(TimelineId).collect();
     Box::new(Provenance { lineage, timelines, knows_recoveries })

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use prost::Message as _;
 use quorate_proto::peer::v1;
 use quorate_proto::rpc::framing::{Deframer, PREFIX_BYTES};
-use quorate_types::{Epoch, FoundingId, Frame, FrameKind, LogPosition, Role, ServerId, TimelineId, Zxid};
+use quorate_types::{Epoch, Frame, FrameKind, IncarnationId, LogPosition, Role, ServerId, TimelineId, Zxid};
 use quorate_zab::{
     Ancestor, Digest, Lineage, Member, MemberRole, Members, Message, Notification, Plan, Provenance, Refusal, Vote,
     VotingStatus,
@@ -57,15 +57,15 @@ fn frame() -> impl Strategy<Value = Frame> {
 }
 
 fn provenance() -> impl Strategy<Value = Box<Provenance>> {
-    let founding = || any::<u64>().prop_map(FoundingId);
+    let incarnation = || any::<u64>().prop_map(IncarnationId);
     let timeline = || any::<u64>().prop_map(TimelineId);
-    let ancestor = (proptest::option::of(founding()), proptest::option::of(timeline()), zxid())
-        .prop_map(|(founding_id, timeline, zxid)| Ancestor { founding_id, timeline, zxid });
-    let lists = proptest::option::of((vec(ancestor, 0..3), vec(founding(), 0..3), vec(timeline(), 0..3)));
-    (proptest::option::of(founding()), lists).prop_map(|(founding_id, lists)| {
+    let ancestor = (proptest::option::of(incarnation()), proptest::option::of(timeline()), zxid())
+        .prop_map(|(incarnation_id, timeline, zxid)| Ancestor { incarnation_id, timeline, zxid });
+    let lists = proptest::option::of((vec(ancestor, 0..3), vec(incarnation(), 0..3), vec(timeline(), 0..3)));
+    (proptest::option::of(incarnation()), lists).prop_map(|(incarnation_id, lists)| {
         let knows_recoveries = lists.is_some();
         let (ancestors, overruled, timelines) = lists.unwrap_or_default();
-        Box::new(Provenance { lineage: Lineage { founding_id, ancestors, overruled }, timelines, knows_recoveries })
+        Box::new(Provenance { lineage: Lineage { incarnation_id, ancestors, overruled }, timelines, knows_recoveries })
     })
 }
 

@@ -150,7 +150,7 @@ fn from_learner(message: &Message) -> Option<Request> {
             Request::FollowerInfo(v1::FollowerInfo {
                 accepted_epoch: accepted_epoch.0,
                 config_version: config_version.0,
-                founding_id: provenance.lineage.founding_id.map(|id| id.0),
+                founding_id: provenance.lineage.incarnation_id.map(|id| id.0),
                 provenance: wire_provenance(provenance),
                 standing: wire_voting_status(*voting_status),
             })
@@ -229,7 +229,7 @@ pub(crate) fn wire_notification(notification: &Notification) -> v1::Notification
         epoch: epoch.map(|epoch| epoch.0),
         members: bytes.into(),
         is_answer: *is_answer,
-        founding_id: provenance.lineage.founding_id.map(|id| id.0),
+        founding_id: provenance.lineage.incarnation_id.map(|id| id.0),
         provenance: wire_provenance(provenance),
         is_blank: *is_blank,
         may_vote: *may_vote,
@@ -277,7 +277,7 @@ fn wire_refusal(refusal: &Refusal) -> v1::refused::Reason {
 
 fn wire_provenance(Provenance { lineage, timelines, knows_recoveries }: &Provenance) -> Option<v1::Provenance> {
     let ancestor = |ancestor: &Ancestor| v1::Ancestor {
-        founding_id: ancestor.founding_id.map(|id| id.0),
+        founding_id: ancestor.incarnation_id.map(|id| id.0),
         timeline_id: ancestor.timeline.map(|id| id.0),
         zxid: ancestor.zxid.0,
     };

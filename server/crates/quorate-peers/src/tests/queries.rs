@@ -26,7 +26,7 @@ async fn distant_member_answers_and_released_member_is_not_asked() {
     let timing = Timing { keepalive: TIMEOUT, ..Timing::default() };
     let first = TestServer::start_with(1, Setup { timing, ..setup() }).await;
     let distant = TestServer::start_with(2, setup()).await;
-    let released = TestServer::start_with(3, Setup { features: Features::LOG_LOANS, ..setup() }).await;
+    let released = TestServer::start_with(3, Setup { features: Features::LOG_RECOVERY, ..setup() }).await;
     let answer = |_| Box::pin(async { Some(Bytes::from_static(b"figures")) }) as _;
     let _answering = [&distant, &released].map(|server| server.peers.queries(Box::new(answer)));
     let (address, _delay) = distance::proxy(distant.address, 200).await;

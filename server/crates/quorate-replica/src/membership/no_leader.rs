@@ -25,7 +25,7 @@ pub(crate) fn no_leader(zab: &Zab, addresses: &BTreeMap<ServerId, String>) -> Er
             recovered.server
         )
     } else if !foreign.is_empty() {
-        // The other advice compares zxids, which mean nothing between two foundings.
+        // The other advice compares zxids, which mean nothing between two incarnations.
         let foreign = describe_servers(&foreign, addresses);
         format!(
             "this server has no leader, and its data is from another founding than that of {foreign}: see `quorate status`"

@@ -147,7 +147,7 @@ impl World {
                     && due <= now
                 {
                     disk.syncing = (disk.submitted > token).then_some((now + disk.sync_ms, disk.submitted));
-                    self.step(id, Input::Disk(DiskInput::Synced { incarnation: 1, token }));
+                    self.step(id, Input::Disk(DiskInput::Synced { boot_id: 1, token }));
                 }
             }
             for id in self.ids() {
@@ -210,7 +210,7 @@ impl World {
                     disk.submitted = token;
                     disk.syncing.get_or_insert((now + disk.sync_ms, token));
                 }
-                None => self.step(id, Input::Disk(DiskInput::Synced { incarnation: 1, token })),
+                None => self.step(id, Input::Disk(DiskInput::Synced { boot_id: 1, token })),
             }
         }
         for output in out.peers {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::vec::Vec;
 
-use quorate_types::{Caller, Reply, Update};
+use quorate_types::{Caller, Consistency, Reply, TenantName, Update};
 
 use super::*;
 
@@ -34,7 +34,7 @@ fn sync() -> Request<LocalOp> {
 fn fifo_replies_are_emitted_in_request_order() {
     let mut pipeline = pipeline(Order::Fifo);
     (1..=3).for_each(|tag| pipeline.get_mut(OUTBOX).unwrap().add_request(Tag(tag)));
-    pipeline.enqueue(OUTBOX, Tag(4), sync(), Arrival::in_turn(9), |_, _| None);
+    pipeline.enqueue(OUTBOX, Tag(4), sync(), Arrival::in_turn(9), None);
     pipeline.get_mut(OUTBOX).unwrap().add_request(Tag(5));
     assert_eq!(complete(&mut pipeline, 2), []);
     assert_eq!(complete(&mut pipeline, 5), []);
@@ -52,7 +52,7 @@ fn fifo_replies_are_emitted_in_request_order() {
 fn local_requests_wait_once_the_budget_is_spent() {
     let mut pipeline = pipeline(Order::Fifo);
     pipeline.get_mut(OUTBOX).unwrap().add_request(Tag(1));
-    pipeline.enqueue(OUTBOX, Tag(2), sync(), Arrival::in_turn(1), |_, _| None);
+    pipeline.enqueue(OUTBOX, Tag(2), sync(), Arrival::in_turn(1), None);
     complete(&mut pipeline, 1);
     pipeline.budget.charge_znodes(1 << 20);
     assert!(pipeline.next_local().is_none() && pipeline.has_ready());
@@ -64,7 +64,9 @@ fn local_requests_wait_once_the_budget_is_spent() {
 fn suspended_requests_wait_until_they_are_resumed() {
     let mut pipeline = pipeline(Order::Fifo);
     pipeline.get_mut(OUTBOX).unwrap().add_request(Tag(1));
-    (2..=3).for_each(|tag| pipeline.enqueue(OUTBOX, Tag(tag), sync(), Arrival::in_turn(1), |_, _| None));
+    for tag in 2..=3 {
+        pipeline.enqueue(OUTBOX, Tag(tag), sync(), Arrival::in_turn(1), None);
+    }
     complete(&mut pipeline, 1);
     pipeline.suspend([].into());
     assert!(pipeline.has_ready());
@@ -107,7 +109,7 @@ fn unordered_replies_are_emitted_immediately() {
 fn waiting_bytes_are_released_when_an_outbox_closes() {
     let mut pipeline = pipeline(Order::Fifo);
     (1..=2).for_each(|tag| pipeline.get_mut(OUTBOX).unwrap().add_request(Tag(tag)));
-    pipeline.enqueue(OUTBOX, Tag(3), sync(), Arrival::in_turn(1), |_, _| None);
+    pipeline.enqueue(OUTBOX, Tag(3), sync(), Arrival::in_turn(1), None);
     let data = Reply::Data { data: Some(bytes::Bytes::from_static(&[0; 1000])), stat: quorate_types::Stat::default() };
     pipeline.complete(OUTBOX, Tag(2), Zxid(1), Ok(data), &mut Effects::default());
     assert_eq!(pipeline.waiting_bytes(), 1000 + sync().memory_bytes());
@@ -172,7 +174,7 @@ fn waiting_local_requests_of_tenants_are_interleaved() {
         let tenant = Some(TenantName::new(tenant).unwrap());
         let caller = Arc::new(Caller { tenant, ..Caller::anonymous() });
         pipeline.open(OutboxId(outbox), Order::Fifo);
-        pipeline.enqueue(OutboxId(outbox), Tag(1), Request { caller, ..sync() }, Arrival::in_turn(1), |_, _| None);
+        pipeline.enqueue(OutboxId(outbox), Tag(1), Request { caller, ..sync() }, Arrival::in_turn(1), None);
         pipeline.ready.push_back(OutboxId(outbox));
     }
     pipeline.interleave_tenants();

@@ -2,7 +2,7 @@
 
 use super::Replica;
 use crate::input::SpaceLevel;
-use crate::rooms::{Demand, OutboxRoom};
+use crate::reservations::{Demand, OutboxReservation};
 use crate::takeover;
 use crate::unanswered::Waiting;
 use crate::work_budget::WorkBudget;
@@ -22,7 +22,7 @@ impl Replica {
         }
         self.resume_applied();
         while !self.cx.pipeline.budget.is_spent()
-            && let Some(read) = self.rooms.next_due_read()
+            && let Some(read) = self.reservations.next_due_read()
         {
             self.resume(Waiting::Local(read));
         }
@@ -34,19 +34,19 @@ impl Replica {
         }
     }
 
-    pub(super) fn on_granted(&mut self, room: OutboxRoom) {
-        self.rooms.on_granted(room);
-        if room.demand == Demand::Streams {
-            self.watches.on_granted(room.outbox);
+    pub(super) fn on_granted(&mut self, grant: OutboxReservation) {
+        self.reservations.on_granted(grant);
+        if grant.demand == Demand::Streams {
+            self.watches.on_granted(grant.outbox);
         }
     }
 
-    pub(super) fn emit_claims(&mut self) {
+    pub(super) fn emit_reservations(&mut self) {
         let is_queued = |outbox, demand| match demand {
             Demand::Reads => self.long_lists.contains(outbox),
             Demand::Streams => self.watches.is_queued(outbox),
         };
-        self.rooms.end_turn(is_queued, &mut self.cx.effects.claims);
+        self.reservations.end_turn(is_queued, &mut self.cx.effects.reservations);
     }
 
     /// Proposes to delete some expired sessions and znodes, and data of deleted tenants. Returns whether the next turn
@@ -78,10 +78,10 @@ impl Replica {
 
     pub(super) fn has_backlog(&self) -> bool {
         self.cx.pipeline.has_ready()
-            || self.cx.pipeline.has_continuing() && self.has_room_for_deferred()
+            || self.cx.pipeline.has_continuing() && self.has_budget_for_deferred()
             || self.counts.has_work() && self.installation.is_none()
             || self.long_lists.has_work()
-            || self.rooms.has_due_reads()
+            || self.reservations.has_due_reads()
             || !self.learner_requests.is_empty()
             || self.cx.agreement.unapplied_bytes() > 0
             || self.cx.unanswered.has_applied(self.cx.tree.applied())

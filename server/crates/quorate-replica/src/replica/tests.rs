@@ -4,8 +4,8 @@ mod expiry;
 mod long_lists;
 mod past_trees;
 mod quotas;
+mod reservations;
 mod restores;
-mod rooms;
 mod snapshots;
 mod tenants;
 mod timelines;
@@ -94,8 +94,8 @@ impl Server {
                 other => panic!("a standalone server does not request {other:?}"),
             }
         }
-        let incarnation = self.replica.cx.config.incarnation;
-        self.step(Input::Disk(DiskInput::Synced { incarnation, token: last }));
+        let boot_id = self.replica.cx.config.boot_id;
+        self.step(Input::Disk(DiskInput::Synced { boot_id, token: last }));
     }
 
     /// The disk reports everything, and the server takes as many turns as it needs to apply that.
@@ -254,7 +254,7 @@ fn completed_disk_operations_of_another_incarnation_are_ignored() {
     let mut server = Server::new();
     server.open(1, Order::Fifo);
     server.send(1, 1, create("/a", CreateMode::Persistent));
-    server.step(Input::Disk(DiskInput::Synced { incarnation: 77, token: 1_000 }));
+    server.step(Input::Disk(DiskInput::Synced { boot_id: 77, token: 1_000 }));
     assert_eq!(server.take_replies(), []);
 }
 
@@ -594,7 +594,7 @@ fn restart_recovers_the_same_state() {
     server.sync_all();
     let (digest, applied) = (server.replica.tree().digest(), server.replica.tree().applied());
     for commit in [Zxid::ZERO, Zxid(applied.0 - 10), applied] {
-        let again = Config { incarnation: 2, ..config() };
+        let again = Config { boot_id: 2, ..config() };
         let mut restarted = Server::start(again, server.log.clone(), server.promise, commit);
         assert_eq!(
             restarted.replica.tree().applied(),
@@ -882,7 +882,7 @@ fn nothing_is_applied_after_an_unknown_txn() {
     }
     let before = log[unknown - 1].zxid();
     let mut second = Server::start(config(), log, server.promise, before);
-    second.replica.integrity.on_leader_digest(digest, &mut second.replica.cx);
+    second.replica.scrubber.on_leader_digest(digest, &mut second.replica.cx);
     second.sync_all();
     let (halted, applied) = (second.replica.effects().halted, second.replica.tree().applied());
     assert_eq!(applied, before);

@@ -68,10 +68,10 @@ impl Workload<'_> {
         self.0.cx.pipeline.get(outbox).is_some_and(|lane| lane.deferred_bytes() > limits::DEFERRED_BYTES_MAX)
     }
 
-    /// Whether further requests of an outbox would only pile up behind a read that waits for room.
+    /// Whether further requests of an outbox would only pile up behind a read that waits for memory.
     #[must_use]
-    pub fn lacks_room(self, outbox: OutboxId) -> bool {
-        self.0.rooms.has_waiting_read(outbox)
+    pub fn awaits_reservation(self, outbox: OutboxId) -> bool {
+        self.0.reservations.has_waiting_read(outbox)
             && self.0.cx.pipeline.get(outbox).is_some_and(|lane| lane.requests() > limits::BEHIND_WAITING_READ_MAX)
     }
 
@@ -93,7 +93,8 @@ impl Workload<'_> {
         self.0.cx.unanswered.is_idle() && self.0.cx.pipeline.load.is_idle() && self.0.cx.forwarded.is_empty()
     }
 
-    /// When the next [`crate::Input::Tick`] is needed, on the monotonic clock. That may be earlier than the regular tick.
+    /// When the next [`crate::Input::Tick`] is needed, on the monotonic clock. That may be earlier than the regular
+    /// tick.
     #[must_use]
     pub fn wake_ms(self) -> u64 {
         self.0.cx.agreement.zab.wake_ms().min(self.0.keep_alives.wake_ms())
@@ -102,7 +103,7 @@ impl Workload<'_> {
     /// Whether the queued reads of an outbox have large replies. They may wait behind a write or a sync.
     #[must_use]
     pub fn has_large_reads(self, outbox: OutboxId) -> bool {
-        self.0.cx.pipeline.get(outbox).is_some_and(|lane| lane.read_ahead.is_large())
+        self.0.cx.pipeline.get(outbox).is_some_and(|lane| lane.pending_reads.is_large())
     }
 
     /// The outboxes with reads that wait for the budget of the next turn.

@@ -13,7 +13,7 @@ use crate::inspection::inspect;
 use crate::outbox::{DELIVERY_BYTES, own_response_bytes};
 use crate::reads::counts::{CountRequest, Counted};
 use crate::replica::Replica;
-use crate::rooms::{Demand, Rooms};
+use crate::reservations::{Demand, Reservations};
 use crate::sessions::SessionUse;
 use crate::unanswered::{Arrival, Awaits, LocalRequest, Waiting};
 use crate::{limits, reads, takeover, timeline};
@@ -113,8 +113,8 @@ impl Replica {
         None
     }
 
-    fn wait_for_room(&mut self, local: LocalRequest, bytes: usize) -> Option<(Zxid, Response)> {
-        self.rooms.postpone(local, bytes);
+    fn wait_for_reservation(&mut self, local: LocalRequest, bytes: usize) -> Option<(Zxid, Response)> {
+        self.reservations.postpone(local, bytes);
         None
     }
 
@@ -157,8 +157,8 @@ impl Replica {
             }
             LocalOp::Read { ref op, watch } => {
                 let response = reads::read(&cx.tree, op, &request.caller, session, &mut cx.pipeline.budget);
-                if let Err(bytes) = take_room(outbox, &response, &mut self.rooms, cx) {
-                    return self.wait_for_room(LocalRequest { request, ..local }, bytes);
+                if let Err(bytes) = charge_reply(outbox, &response, &mut self.reservations, cx) {
+                    return self.wait_for_reservation(LocalRequest { request, ..local }, bytes);
                 }
                 let watch_result = match watch {
                     true => self.watches.add_read_watch(&cx.tree, outbox, &request.caller, op, &response),
@@ -168,8 +168,8 @@ impl Replica {
             }
             LocalOp::MultiRead(ref read) => {
                 let response = reads::multi_read(&cx.tree, read, &request.caller, session, &mut cx.pipeline.budget);
-                if let Err(bytes) = take_room(outbox, &response, &mut self.rooms, cx) {
-                    return self.wait_for_room(LocalRequest { request, ..local }, bytes);
+                if let Err(bytes) = charge_reply(outbox, &response, &mut self.reservations, cx) {
+                    return self.wait_for_reservation(LocalRequest { request, ..local }, bytes);
                 }
                 response
             }
@@ -240,14 +240,19 @@ impl Replica {
     }
 }
 
-/// Takes the room for the reply to a read, or returns the bytes for which the read has to wait. Only the reply shows
+/// Takes the memory for the reply to a read, or returns the bytes for which the read has to wait. Only the reply shows
 /// its size, so it is made again after the wait.
-fn take_room(outbox: OutboxId, response: &Response, rooms: &mut Rooms, cx: &Context) -> Result<(), usize> {
+fn charge_reply(
+    outbox: OutboxId,
+    response: &Response,
+    reservations: &mut Reservations,
+    cx: &Context,
+) -> Result<(), usize> {
     let bytes = DELIVERY_BYTES + own_response_bytes(response);
-    if !rooms.fits_reply(outbox, bytes) && cx.pipeline.may_postpone(outbox) {
+    if !reservations.fits_reply(outbox, bytes) && cx.pipeline.may_postpone(outbox) {
         return Err(bytes);
     }
-    rooms.take(outbox, Demand::Reads, bytes);
+    reservations.take(outbox, Demand::Reads, bytes);
     Ok(())
 }
 

@@ -48,7 +48,7 @@ pub(super) struct CatchUp {
 pub(super) enum Outcome {
     /// The slice is used up, or another cohort is furthest behind now.
     Paused,
-    /// The next txn needs this much room.
+    /// The next txn needs this much memory.
     LacksRoom(usize),
     /// Two cohorts were merged: watches have moved to the cohort with this id. Each list of watches is in consecutive
     /// slots, of which the first is given.
@@ -138,7 +138,7 @@ impl CatchUp {
             let first = out.outbox.len();
             fanout.emit(tenants, &mut cohort.registry, changes, UNUSED_TIME_MS, out);
             let bytes = out.outbox[first..].iter().map(|(_, delivery)| own_delivery_bytes(delivery)).sum();
-            if bytes > slice.room_bytes {
+            if bytes > slice.available_bytes {
                 out.outbox.truncate(first);
                 slice.charge(changes.len(), 0);
                 outcome = Outcome::LacksRoom(bytes);

@@ -9,8 +9,8 @@ use core::hash::{Hash, Hasher};
 
 use quorate_tree::{GradualMap, GradualSlab, Tenants, acl};
 use quorate_types::{
-    Acl, Caller, ChangeFilter, ChangeKind, FoundAccess, OutboxId, Perms, StreamWatch, Tallied, Tally, WatchId,
-    WatchScope, path,
+    Acl, ByteCounter, Caller, ChangeFilter, ChangeKind, CountedBytes, FoundAccess, OutboxId, Perms, StreamWatch,
+    WatchId, WatchScope, path,
 };
 use smallvec::SmallVec;
 
@@ -36,7 +36,7 @@ pub(super) struct GroupKey {
     /// As of the start, if the watch reports changes of access.
     pub(super) access: Option<FoundAccess>,
     /// That of the group. A watch that joins an existing group drops its own key.
-    _memory: Arc<Tallied>,
+    _memory: Arc<CountedBytes>,
 }
 
 /// The options of a watch.
@@ -54,7 +54,7 @@ impl GroupKey {
         watch: &StreamWatch,
         progress_ms: u32,
         caller: &Arc<Caller>,
-        memory: &Tally,
+        memory: &ByteCounter,
     ) -> GroupKey {
         let StreamWatch {
             id: _, path, scope, start: _, send_initial: _, with_data, with_previous_data, exclude, ..

@@ -11,10 +11,11 @@ pub(super) struct Slice {
     pub(super) items: usize,
     /// Bytes that may still be emitted in this slice.
     pub(super) bytes: usize,
-    /// Bytes that may still be emitted to the outbox before its client reads, or it gets more room.
+    /// Bytes that may still be emitted to the outbox before its client reads, or it is granted more memory.
     pub(super) outbox_bytes: usize,
-    /// The room that the outbox had when its work began. A txn cannot be divided, so a larger one needs a claim.
-    pub(super) room_bytes: usize,
+    /// The memory that the outbox had when its work began. A txn cannot be divided, so a larger one needs a
+    /// reservation.
+    pub(super) available_bytes: usize,
 }
 
 impl Slice {

@@ -1,5 +1,5 @@
 //! Work that is done in slices: watches that catch up, and *jobs*, which are initial states and streamed trees.
-//! Outboxes take turns, and each gets a limited number of bytes until its client has read them, within its room.
+//! Outboxes take turns, and each gets a limited number of bytes until its client has read them, within its reservation.
 
 use alloc::vec::Vec;
 
@@ -15,7 +15,7 @@ use super::streams::WatchProgress;
 use super::turns::ViewShares;
 use crate::limits::STEP_BYTES;
 use crate::pipeline::interleave;
-use crate::rooms::{Demand, Rooms};
+use crate::reservations::{Demand, Reservations};
 use crate::{Delivery, Effects, WatchItem};
 
 /// While tenants share the server, each byte of an initial state or a tree uses up this many bytes of a slice, so that
@@ -24,7 +24,7 @@ use crate::{Delivery, Effects, WatchItem};
 const SHARED_JOB_FACTOR: usize = 16;
 
 /// The budget within which an initial state is small, as that of a lock is, and overtakes a large job of its outbox.
-const SMALL_JOB: Slice = Slice { items: 256, bytes: STEP_BYTES, outbox_bytes: STEP_BYTES, room_bytes: STEP_BYTES };
+const SMALL_JOB: Slice = Slice { items: 256, bytes: STEP_BYTES, outbox_bytes: STEP_BYTES, available_bytes: STEP_BYTES };
 
 /// Whether the current slice of work continues with the same outbox.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,7 +38,7 @@ enum RunResult {
 
 impl Watches {
     /// Executes one slice of work. Returns whether there is work for the next slice.
-    pub(crate) fn work(&mut self, tree: &mut Tree, rooms: &mut Rooms, out: &mut Effects) -> bool {
+    pub(crate) fn work(&mut self, tree: &mut Tree, reservations: &mut Reservations, out: &mut Effects) -> bool {
         let has_closed = self.remove_closed();
         if self.live.has_unmarked() {
             self.mark_progress(tree, out);
@@ -47,25 +47,30 @@ impl Watches {
         self.abort_largest_rollbacks(out);
         self.wake_waiting(tree.tenants());
         let (mut shares, first) = (self.view_shares(tree.tenants(), self.turns.iter()), out.outbox.len());
-        let mut slice =
-            Slice { items: self.config.slice_items, bytes: self.config.slice_bytes, outbox_bytes: 0, room_bytes: 0 };
+        let mut slice = Slice {
+            items: self.config.slice_items,
+            bytes: self.config.slice_bytes,
+            outbox_bytes: 0,
+            available_bytes: 0,
+        };
         while slice.items > 0 && slice.bytes > 0 {
             let Some(outbox) = self.runnable.pop_front() else { break };
             self.woken.remove(&outbox);
             self.check_lagging_access(outbox, tree, out);
             let Some(streams) = self.streams.get_mut(&outbox) else { continue };
             streams.is_queued = false;
-            let room_bytes = rooms.free_bytes(outbox, Demand::Streams);
-            let outbox_bytes = if room_bytes < STEP_BYTES { 0 } else { room_bytes.min(streams.free_outbox_bytes) };
-            slice = Slice { outbox_bytes, room_bytes, ..slice };
+            let available_bytes = reservations.free_bytes(outbox, Demand::Streams);
+            let outbox_bytes =
+                if available_bytes < STEP_BYTES { 0 } else { available_bytes.min(streams.free_outbox_bytes) };
+            slice = Slice { outbox_bytes, available_bytes, ..slice };
             let result = self.run_outbox(outbox, tree, &mut shares, &mut slice, out);
             let (streams, emitted_bytes) = (self.streams_of(outbox), outbox_bytes - slice.outbox_bytes);
             streams.free_outbox_bytes -= emitted_bytes;
-            rooms.take(outbox, Demand::Streams, emitted_bytes);
+            reservations.take(outbox, Demand::Streams, emitted_bytes);
             if let RunResult::Needs(bytes) = result
                 && streams.free_outbox_bytes > 0
             {
-                rooms.claim(outbox, Demand::Streams, bytes);
+                reservations.request(outbox, Demand::Streams, bytes);
             }
         }
         out.paced = first..out.outbox.len();

@@ -7,13 +7,13 @@ use std::task::Wake;
 use bytes::Bytes;
 use quorate_net::flow::DEAD_AFTER;
 use quorate_net::threads::ApiThreads;
-use quorate_replica::{Demand, OutboxRoom, WatchItem};
+use quorate_replica::{Demand, OutboxReservation, WatchItem};
 use quorate_types::{Code, Reply, Stat, Tag, Zxid};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::*;
-use crate::scheduler::claims::Claims;
+use crate::scheduler::reservations::Reservations;
 
 #[derive(Default)]
 struct Wakes(AtomicUsize);
@@ -66,20 +66,20 @@ impl Fixture {
         (connection, driver)
     }
 
-    fn claim(&self, bytes: usize) -> Claims {
-        let mut claims = Claims::default();
-        claims.set(OutboxRoom { outbox: self.delivery_queue.id(), demand: Demand::Reads, bytes });
-        claims
+    fn reserve(&self, bytes: usize) -> Reservations {
+        let mut reservations = Reservations::default();
+        reservations.set(OutboxReservation { outbox: self.delivery_queue.id(), demand: Demand::Reads, bytes });
+        reservations
     }
 
-    fn granted(&self, claims: &mut Claims) -> Option<usize> {
-        claims.poll(&self.delivery_queue).next().map(|room| room.bytes)
+    fn granted(&self, reservations: &mut Reservations) -> Option<usize> {
+        reservations.poll(&self.delivery_queue).next().map(|reservation| reservation.bytes)
     }
 }
 
 /// Overdraws the pool so far that stalled readers are evicted, but no others.
-fn overdraw(flow: &Flow) -> [Room; 6] {
-    [(); 6].map(|()| flow.open(None, drop).charge(Leaving, flow.size_bytes() / 2))
+fn overdraw(flow: &Flow) -> [Reservation; 6] {
+    [(); 6].map(|()| flow.open(None, drop).charge(Outbound, flow.size_bytes() / 2))
 }
 
 fn reply(tag: u64, data_bytes: usize) -> Delivery {
@@ -148,43 +148,47 @@ async fn stream_of_the_own_gateway_ends_only_if_events_pile_up_in_a_shortage() {
     queue.bind(&flow, None, Waker::noop().clone());
     tokio::spawn(flow.clone().run(ApiThreads::start(0).unwrap()));
     let other = flow.open(None, drop);
-    let _all = other.charge(Leaving, flow.size_bytes());
+    let _all = other.charge(Outbound, flow.size_bytes());
     let item = Delivery::Watch { watches: WatchId(1).into(), item: WatchItem::Progress(Zxid(1)) };
     for (count, is_paced, is_closed) in [(1_000, true, false), (10, false, false), (1_000, false, true)] {
         queue.push_marked(std::iter::repeat_n((item.clone(), is_paced), count), &mut Vec::new());
         sleep(2 * DEAD_AFTER).await;
         assert!(!queue.is_closed());
-        other.claim(Leaving, 2 * FLOOR_BYTES, 0).await.unwrap_err();
+        other.reserve(Outbound, 2 * UNMETERED_BYTES, 0).await.unwrap_err();
         assert_eq!(queue.is_closed(), is_closed, "{count} {is_paced}");
     }
 }
 
 #[test]
-fn claim_waits_until_its_client_has_read() {
+fn reservation_waits_until_its_client_has_read() {
     let fixture = Fixture::new();
     let (_, driver) = fixture.bind(&Flow::default());
     fixture.push(20, 1_000);
-    let mut claims = fixture.claim(100_000);
-    assert_eq!(fixture.granted(&mut claims), None);
+    let mut reservations = fixture.reserve(100_000);
+    assert_eq!(fixture.granted(&mut reservations), None);
     fixture.take(1);
-    assert_eq!((driver.0.load(Ordering::Relaxed), fixture.granted(&mut claims)), (0, None), "taken, but not sent");
+    assert_eq!(
+        (driver.0.load(Ordering::Relaxed), fixture.granted(&mut reservations)),
+        (0, None),
+        "taken, but not sent"
+    );
     fixture.take(1);
-    assert_eq!((driver.0.load(Ordering::Relaxed), fixture.granted(&mut claims)), (1, Some(100_000)));
-    assert_eq!(fixture.granted(&mut claims), None);
+    assert_eq!((driver.0.load(Ordering::Relaxed), fixture.granted(&mut reservations)), (1, Some(100_000)));
+    assert_eq!(fixture.granted(&mut reservations), None);
 }
 
 #[tokio::test(start_paused = true)]
-async fn full_pool_delays_only_large_claims_until_the_stalled_holder_is_closed() {
+async fn full_pool_delays_only_large_reservations_until_the_stalled_holder_is_evicted() {
     let (stalled, healthy, flow) = (Fixture::new(), Fixture::new(), Flow::with_size(100_000, DEAD_AFTER));
     let [(closed, _), (open, _)] = [stalled.bind(&flow), healthy.bind(&flow)];
     stalled.push(100, 1_000);
     assert_eq!(flow.spare_bytes(), 0);
     tokio::spawn(flow.run(ApiThreads::start(0).unwrap()));
-    assert_eq!(healthy.granted(&mut healthy.claim(8_000)), Some(FLOOR_BYTES));
-    let mut claims = healthy.claim(50_000);
-    assert!(healthy.granted(&mut claims).is_none() && claims.is_read_delayed(healthy.delivery_queue.id()));
+    assert_eq!(healthy.granted(&mut healthy.reserve(8_000)), Some(UNMETERED_BYTES));
+    let mut reservations = healthy.reserve(50_000);
+    assert!(healthy.granted(&mut reservations).is_none() && reservations.is_read_delayed(healthy.delivery_queue.id()));
     sleep(DEAD_AFTER / 4).await;
-    assert_eq!(healthy.granted(&mut claims), Some(50_000));
+    assert_eq!(healthy.granted(&mut reservations), Some(50_000));
     assert!(closed.token().is_cancelled() && !open.token().is_cancelled());
 }
 

@@ -1,10 +1,10 @@
-//! `Fork`: what `quorate recover` writes. The data of a stopped server becomes the first state of a new founding, whose
-//! only member is a standalone server. The agreement crate's module `recovery` says what happens when that server meets
-//! the members of the old history.
+//! `Fork`: what `quorate recover` writes. The data of a stopped server becomes the first state of a new incarnation,
+//! whose only member is a standalone server. The agreement crate's module `forced_recovery` says what happens when that
+//! server meets the members of the old history.
 
 use quorate_storage::{Disk, Replacement, Salt, SnapshotError, SnapshotFooter, SnapshotHeader};
 use quorate_tree::{CHUNK_BYTES_MAX, SnapshotEncoder, Tree, strip_timeline};
-use quorate_types::{ClusterId, Epoch, FoundingId, LogPosition, ServerId};
+use quorate_types::{ClusterId, Epoch, IncarnationId, LogPosition, ServerId};
 use quorate_zab::{Configs, Lineage};
 
 pub struct Fork {
@@ -30,17 +30,17 @@ impl Fork {
         self,
         locked: Replacement<D>,
         cluster_id: ClusterId,
-        founding_id: FoundingId,
+        incarnation_id: IncarnationId,
         salt: Salt,
         mut on_written: impl FnMut(usize),
     ) -> Result<(), SnapshotError> {
         let Fork { mut tree, position, epochs, lineage, promised } = self;
         let timeline = tree.timeline().map(|timeline| timeline.id);
-        let lineage = lineage.recovered(founding_id, timeline, position.zxid);
+        let lineage = lineage.recovered(incarnation_id, timeline, position.zxid);
         let config = Configs::new([ServerId::MIN]).with_lineage(lineage).encode();
         // The state differs from the old one at this zxid, by its timeline. With another hash, no old log leads to it,
         // not even that of a server which announces nothing about its history.
-        let position = LogPosition { chain: position.chain ^ founding_id.0, ..position };
+        let position = LogPosition { chain: position.chain ^ incarnation_id.0, ..position };
 
         let bootstrap = locked.begin(cluster_id, ServerId::MIN, salt)?;
         let mut writer = bootstrap.begin_snapshot(&SnapshotHeader { cluster_id, position, epochs, config })?;

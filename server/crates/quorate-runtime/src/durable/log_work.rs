@@ -11,7 +11,7 @@ use quorate_types::{Frame, LogHints, ServerId, Zxid};
 use quorate_zab::LogRead;
 
 use super::confirmation::{Confirmation, ConfirmationTimer, NextConfirmation};
-use super::file_check::{Segments, report_log_damage};
+use super::disk_scrubber::{Segments, report_log_damage};
 
 /// Number of batches without idle time after which the log thread reserves a spare segment anyway.
 const BUSY_BATCHES_MAX: u32 = 4;
@@ -32,7 +32,7 @@ pub struct LogWork<D: Disk> {
     pub(super) meta: Arc<Mutex<MetaFile<D>>>,
     pub(super) segments: Arc<Mutex<Segments>>,
     confirmation_timer: ConfirmationTimer,
-    incarnation: u64,
+    boot_id: u64,
     /// Operations that wait for disk space, in order.
     waiting: VecDeque<DiskOp>,
     /// Why the first waiting operation has failed.
@@ -63,7 +63,7 @@ pub struct LogDone {
 }
 
 impl<D: Disk> LogWork<D> {
-    pub(crate) fn new(log: Log<D>, meta: MetaFile<D>, incarnation: u64) -> LogWork<D> {
+    pub(crate) fn new(log: Log<D>, meta: MetaFile<D>, boot_id: u64) -> LogWork<D> {
         let mut segments = Segments::default();
         segments.update(&log);
         LogWork {
@@ -71,7 +71,7 @@ impl<D: Disk> LogWork<D> {
             segments: Arc::new(Mutex::new(segments)),
             meta: Arc::new(Mutex::new(meta)),
             confirmation_timer: ConfirmationTimer::default(),
-            incarnation,
+            boot_id,
             waiting: VecDeque::new(),
             refusal: None,
             pending_purge: None,
@@ -124,10 +124,10 @@ impl<D: Disk> LogWork<D> {
         }
         match written {
             Ok(None) => {}
-            Ok(Some(token)) => done.inputs.push(DiskInput::Synced { incarnation: self.incarnation, token }),
+            Ok(Some(token)) => done.inputs.push(DiskInput::Synced { boot_id: self.boot_id, token }),
             Err((_, error)) if error.is_fatal() => return Err(error),
             Err((token, error)) => {
-                let synced = token.map(|token| DiskInput::Synced { incarnation: self.incarnation, token });
+                let synced = token.map(|token| DiskInput::Synced { boot_id: self.boot_id, token });
                 done.inputs.extend(synced);
                 self.refusal = Some(error);
                 self.report_level(SpaceLevel::Exhausted, &mut done);

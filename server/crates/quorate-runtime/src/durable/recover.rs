@@ -9,7 +9,7 @@ use quorate_types::{ClusterId, Epoch, ServerId, Zxid};
 use quorate_zab::{Promise, SnapshotBase, VotingStatus};
 use thiserror::Error;
 
-use crate::durable::file_check::FileCheck;
+use crate::durable::disk_scrubber::DiskScrubber;
 use crate::durable::{LogWork, SnapshotWork};
 
 /// Bytes of the log that are read at once.
@@ -118,7 +118,7 @@ pub fn recover<D: Disk>(
         Completeness::Incomplete => (VotingStatus::Amnesiac, false),
         Completeness::New => (VotingStatus::Amnesiac, true),
     };
-    let Config { incarnation, cluster, hash_seed, .. } = config;
+    let Config { boot_id, cluster, hash_seed, .. } = config;
     let at_snapshot = base.position.zxid;
     // Records before the snapshot are read, too: they rebuild the history from which watches resume.
     let mut after = log.start_before(at_snapshot, config.history_bytes as u64).zxid;
@@ -143,10 +143,10 @@ pub fn recover<D: Disk>(
         }
         progress(after, found.last.zxid);
     }
-    let log = LogWork::new(log, meta, incarnation);
-    let mut check = FileCheck::new(disk, &log);
-    check.condemn_skipped(&found, &mut snapshots);
-    Ok(Recovered { recovery, log, snapshots: SnapshotWork::new(snapshots, check, cluster, hash_seed), found })
+    let log = LogWork::new(log, meta, boot_id);
+    let mut scrubber = DiskScrubber::new(disk, &log);
+    scrubber.condemn_skipped(&found, &mut snapshots);
+    Ok(Recovered { recovery, log, snapshots: SnapshotWork::new(snapshots, scrubber, cluster, hash_seed), found })
 }
 
 fn load<D: Disk>(snapshots: &Snapshots<D>, zxid: Zxid, hash_seed: u64) -> Result<Tree, RecoverError> {

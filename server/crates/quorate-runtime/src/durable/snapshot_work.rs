@@ -9,7 +9,7 @@ use quorate_tree::SnapshotDecoder;
 use quorate_types::{ClusterId, Zxid};
 use quorate_zab::SnapshotBase;
 
-use super::file_check::FileCheck;
+use super::disk_scrubber::DiskScrubber;
 
 /// Bytes of a snapshot that are loaded between two reports of progress: some milliseconds of work.
 const LOAD_STEP_BYTES: usize = 4 * 1024 * 1024;
@@ -17,7 +17,7 @@ const LOAD_STEP_BYTES: usize = 4 * 1024 * 1024;
 /// The state of the snapshot thread.
 pub struct SnapshotWork<D: Disk> {
     snapshots: Snapshots<D>,
-    check: FileCheck<D>,
+    scrubber: DiskScrubber<D>,
     cluster: ClusterId,
     writer: Option<Writer<D>>,
     /// Disk space is short, so snapshots are written without pauses, and only the newest one is kept.
@@ -40,13 +40,13 @@ enum Writer<D: Disk> {
 impl<D: Disk> SnapshotWork<D> {
     pub(super) fn new(
         snapshots: Snapshots<D>,
-        check: FileCheck<D>,
+        scrubber: DiskScrubber<D>,
         cluster: ClusterId,
         hash_seed: u64,
     ) -> SnapshotWork<D> {
         SnapshotWork {
             snapshots,
-            check,
+            scrubber,
             cluster,
             writer: None,
             is_urgent: false,
@@ -225,9 +225,9 @@ impl<D: Disk> SnapshotWork<D> {
                 Ok(reserved.map(|bytes| DiskInput::SnapshotSpace { bytes }))
             }
             SnapshotOp::Check { suspect } => {
-                Ok(Some(DiskInput::Checked(self.check.step(suspect, &mut self.snapshots))))
+                Ok(Some(DiskInput::Checked(self.scrubber.step(suspect, &mut self.snapshots))))
             }
-            SnapshotOp::CheckStart => Ok(self.check.could_start(&self.snapshots).then_some(DiskInput::CouldStart)),
+            SnapshotOp::CheckStart => Ok(self.scrubber.could_start(&self.snapshots).then_some(DiskInput::CouldStart)),
             SnapshotOp::Load => self.load().map(Some),
             SnapshotOp::Adopt { zxid } => {
                 self.writer = None;

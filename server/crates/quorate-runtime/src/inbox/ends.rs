@@ -72,8 +72,8 @@ impl DeliveryReceiver {
     }
 
     /// Appends the next deliveries to `into`, in order: at least one, and about `bytes_max` bytes at most. Returns
-    /// `None` after [`Delivery::Close`], or when the server has stopped. The deliveries keep their room until the
-    /// next call.
+    /// `None` after [`Delivery::Close`], or when the server has stopped. The deliveries keep their reservation until
+    /// the next call.
     pub async fn next(&mut self, into: &mut Vec<Delivery>, bytes_max: usize) -> Option<()> {
         std::future::poll_fn(|cx| self.poll_next(cx, into, bytes_max)).await
     }

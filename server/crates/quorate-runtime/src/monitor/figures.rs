@@ -118,11 +118,11 @@ pub(super) fn of(handles: &Handles, history_ms: u64) -> v1::ServerFigures {
         certificates: metrics.files.expiries().into_iter().map(certificate).collect(),
         history,
         unusable_files: metrics.files.problems().into_iter().collect(),
-        unsound: status.is_unsound,
+        unsound: status.is_corrupt,
         differs_since_zxid: status.differs_since.map(|zxid| zxid.0),
         repairs: status.repairs,
         foreign_ids: status.foreign_members.iter().map(|server| server.0.into()).collect(),
-        founding_id: status.founding_id.map(|id| id.0),
+        founding_id: status.incarnation_id.map(|id| id.0),
         last_txn_ms: status.last_txn_ms,
         recoveries: recoveries(handles.published.header().server, &status),
         failed_joins: status.failed_joins.map(|failed| v1::FailedJoins {

@@ -22,7 +22,7 @@ pub(super) fn figures(report: Report) -> v1::PoolFigures {
         tenant: text(client.tenant),
         held_bytes: bytes as u64,
     });
-    let closings = report.closings.latest.into_iter().map(|(client, cause, at)| v1::PoolClosing {
+    let closings = report.evictions.latest.into_iter().map(|(client, cause, at)| v1::PoolClosing {
         address: text(client.address),
         tenant: text(client.tenant),
         cause: cause.name().to_owned(),

@@ -53,7 +53,7 @@ impl TroubleLog {
     }
 
     fn log_memory(&self, status: &Status) {
-        if status.is_unsound && !self.before.is_unsound {
+        if status.is_corrupt && !self.before.is_corrupt {
             tracing::error!("the state in memory does not have its digest: if no repair follows, see `quorate status`");
         }
         if let (None, Some(zxid)) = (self.before.differs_since, status.differs_since) {

@@ -21,11 +21,11 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 const STANDALONE: ServerId = ServerId(1);
 
 /// Recovers the data directory. Initializes it first if it is empty. Also returns the limits that fit its volume.
-pub(super) fn recover(config: &Config, incarnation: u64) -> Result<(Recovered<RealDisk>, DiskLimits), StartError> {
+pub(super) fn recover(config: &Config, boot_id: u64) -> Result<(Recovered<RealDisk>, DiskLimits), StartError> {
     let path = &config.data_dir;
     let (disk, limits) = open_disk(config)?;
     let started = Instant::now();
-    let open = |disk| open(config, limits, disk, incarnation);
+    let open = |disk| open(config, limits, disk, boot_id);
     let recovered = match (open(disk.clone()), &config.ensemble) {
         (Err(RecoverError::Open(OpenError::Meta(MetaError::Missing))), _) => {
             initialize(config, disk.clone())?;
@@ -156,10 +156,10 @@ fn open(
     config: &Config,
     limits: DiskLimits,
     disk: RealDisk,
-    incarnation: u64,
+    boot_id: u64,
 ) -> Result<Recovered<RealDisk>, RecoverError> {
     let replica_config = |server, cluster| {
-        let defaults = quorate_replica::Config::new(server, cluster, incarnation);
+        let defaults = quorate_replica::Config::new(server, cluster, boot_id);
         let ensemble = config.ensemble.as_ref();
         quorate_replica::Config {
             founding: ensemble.map_or(defaults.founding, |ensemble| ensemble.founding.clone()),

@@ -101,7 +101,7 @@ pub enum Failure {
         "the data of this server is from another ensemble with the same name, such as an earlier installation: a \
          majority of the servers has a history from another founding. The data is unchanged"
     )]
-    OtherFounding,
+    OtherIncarnation,
     #[error(
         "this server was recovered at zxid {recovered_at}, but a majority of the servers goes on with the data from \
          before. The data of this server is unchanged"
@@ -120,7 +120,7 @@ pub enum Failure {
     #[error(
         "the state in memory is damaged, so the server will load it from the data directory: check this host's memory"
     )]
-    Unsound,
+    Corrupt,
     #[error(
         "a majority of the servers has another state after the same txns, so this server sets its data aside and \
          copies theirs: check this host's memory, and report this as a bug if it recurs"

@@ -12,7 +12,7 @@ use std::{fs, io};
 use quorate_peers::{LastAddresses, LastFeatures};
 use quorate_proto::peer::v1::MemberAddress;
 use quorate_storage::{layout, replace_record};
-use quorate_types::{Features, FoundingId, ServerId};
+use quorate_types::{Features, IncarnationId, ServerId};
 use quorate_zab::RememberedFeatures;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
@@ -72,18 +72,23 @@ pub(super) fn follow(data_dir: PathBuf) -> (LastAddresses, LastFeatures, impl Fu
     (last_addresses, last_features, recording)
 }
 
-/// The format is `FEATURES/MEMBER,../FOUNDING`, in decimal. The last part is empty for a history without an id.
-fn format_features(RememberedFeatures { features, members, founding_id }: &RememberedFeatures) -> String {
+/// The format is `FEATURES/MEMBER,../INCARNATION`, in decimal. The last part is empty for a history without an id.
+fn format_features(RememberedFeatures { features, members, incarnation_id }: &RememberedFeatures) -> String {
     let members: Vec<String> = members.iter().map(ServerId::to_string).collect();
-    format!("{}/{}/{}", features.bits(), members.join(","), founding_id.map(|id| id.0.to_string()).unwrap_or_default())
+    format!(
+        "{}/{}/{}",
+        features.bits(),
+        members.join(","),
+        incarnation_id.map(|id| id.0.to_string()).unwrap_or_default()
+    )
 }
 
 fn parse_features(text: &str) -> Option<RememberedFeatures> {
-    let [features, members, founding_id] = text.split('/').collect::<Vec<_>>()[..] else { return None };
+    let [features, members, incarnation_id] = text.split('/').collect::<Vec<_>>()[..] else { return None };
     Some(RememberedFeatures {
         features: Features::from_bits_retain(features.parse().ok()?),
         members: members.split(',').filter_map(|id| id.parse().ok().map(ServerId)).collect(),
-        founding_id: founding_id.parse().ok().map(FoundingId),
+        incarnation_id: incarnation_id.parse().ok().map(IncarnationId),
     })
 }
 
@@ -121,11 +126,11 @@ mod tests {
     #[tokio::test]
     async fn features_outlast_starts_until_they_are_forgotten() {
         let dir = tempfile::tempdir().unwrap();
-        let remembered = |members: &[u8], founding_id| {
+        let remembered = |members: &[u8], incarnation_id| {
             let members = members.iter().copied().map(ServerId).collect();
-            Some(RememberedFeatures { features: Features::ALL, members, founding_id })
+            Some(RememberedFeatures { features: Features::ALL, members, incarnation_id })
         };
-        for features in [remembered(&[2, 255], Some(FoundingId(u64::MAX))), remembered(&[], None), None] {
+        for features in [remembered(&[2, 255], Some(IncarnationId(u64::MAX))), remembered(&[], None), None] {
             let (_addresses, last, recording) = follow(dir.path().to_owned());
             last.send_replace(features.clone());
             drop(last);

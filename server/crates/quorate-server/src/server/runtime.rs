@@ -1,4 +1,5 @@
-//! Recovers the replica, and starts the disk threads and the API threads. The driver starts last, when all other parts run.
+//! Recovers the replica, and starts the disk threads and the API threads. The driver starts last, when all other parts
+//! run.
 
 use std::sync::Arc;
 
@@ -27,9 +28,10 @@ pub(super) struct Running {
 }
 
 pub(super) fn start(config: &Config, tasks: &Tasks) -> Result<Running, StartError> {
-    let (clock, incarnation) = (Clock::start(), getrandom::u64().map_err(StartError::Random)?);
-    let (Recovered { recovery, log, snapshots, found }, disk_limits) = data::recover(config, incarnation)?;
-    let handles = create_handles(config, &found.meta, incarnation, clock)?;
+    let clock = Clock::start();
+    let boot_id = getrandom::u64().map_err(StartError::Random)?;
+    let (Recovered { recovery, log, snapshots, found }, disk_limits) = data::recover(config, boot_id)?;
+    let handles = create_handles(config, &found.meta, boot_id, clock)?;
     let mut replica = recovery.finish(clock.now());
     apply_settings(config, &mut replica, clock)?;
     handles.published.set_recovered(&replica);
@@ -47,7 +49,7 @@ pub(super) fn start_api_threads(config: &Config, handles: &Handles, tasks: &Task
     Ok(threads)
 }
 
-fn create_handles(config: &Config, meta: &Meta, incarnation: u64, clock: Clock) -> Result<Arc<Handles>, StartError> {
+fn create_handles(config: &Config, meta: &Meta, boot_id: u64, clock: Clock) -> Result<Arc<Handles>, StartError> {
     let (cluster, server, metrics) = (meta.cluster_id, meta.server_id, Arc::new(Metrics::default()));
     let audit = config.audit_log.as_ref().map(|file| AuditLog::start(file, config.audit_writes, server, &metrics));
     let audit = audit.transpose().map_err(StartError::Thread)?;
@@ -55,8 +57,7 @@ fn create_handles(config: &Config, meta: &Meta, incarnation: u64, clock: Clock) 
     let (outbox_limits, slow_ms) = (config.outbox, config.slow_request.as_millis().try_into().unwrap_or(u64::MAX));
     let (threads, flow) = (config.threads, Flow::new(config.read_timeout));
     metrics.register(|registry| registry.register_collector(Box::new(flow.clone())));
-    let options =
-        Options { cluster, server, incarnation, threads, clock, outbox_limits, flow, metrics, audit, slow_ms };
+    let options = Options { cluster, server, boot_id, threads, clock, outbox_limits, flow, metrics, audit, slow_ms };
     Ok(Handles::new(options))
 }
 

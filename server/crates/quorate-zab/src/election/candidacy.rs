@@ -3,7 +3,7 @@
 //!
 //! A server stands while a quorum could vote for it. The best of the servers that stand then gets the votes of all that
 //! reach it, and wins. So a leader is found whenever any server reaches a quorum, however the others are connected. If
-//! the winner's log is behind, it borrows a later one: see `leading/loan`.
+//! the winner's log is behind, it first copies a later one: see `leading/log_recovery`.
 
 use quorate_types::{Features, ServerId};
 
@@ -42,11 +42,11 @@ impl Election {
         }
         let failed_ms = local.failed_as_leader_ms.filter(|failed_ms| self.began_ms < failed_ms + RELUCTANCE_MS)?;
         // An older release that wins steps down again if a server with a later log follows it.
-        let is_older = |voter| local.links.features(voter).is_some_and(|known| !known.contains(Features::LOG_LOANS));
+        let is_older = |voter| local.links.features(voter).is_some_and(|known| !known.contains(Features::LOG_RECOVERY));
         if local.configs.voters().any(is_older) {
             return None;
         }
-        let answer_ms = local.configs.voters().map(|voter| local.patience.answer_ms(voter)).max()?;
+        let answer_ms = local.configs.voters().map(|voter| local.failure_detector.answer_timeout_ms(voter)).max()?;
         // A later leader that has fallen silent is not waited for a second time.
         let is_heard = |voter| local.reaches(voter) && local.links.given_up_ms(voter) <= Some(failed_ms);
         let has_others = local.configs.is_quorum(|voter| voter != local.me() && is_heard(voter));
@@ -57,7 +57,8 @@ impl Election {
     pub(super) fn candidacy_changes_ms(&self, local: &Local) -> u64 {
         let answers = local.configs.voters().filter_map(|voter| local.answer_due_ms(voter));
         let start_wait = local.awaits_announcements().then(|| local.started_ms + local.config.timing.start_wait_ms);
-        let changes = answers.chain(start_wait).chain([local.thaws_at_ms]).chain(self.reluctant_until_ms(local));
+        let changes =
+            answers.chain(start_wait).chain([local.freeze_grace_until_ms]).chain(self.reluctant_until_ms(local));
         changes.filter(|at_ms| *at_ms > local.now_ms).min().unwrap_or(u64::MAX)
     }
 }

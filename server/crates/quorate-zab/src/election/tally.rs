@@ -16,7 +16,7 @@ impl Election {
     /// Without one, the vote of a quorum decides: at once if all reachable voters agree, otherwise after `finalize_ms`,
     /// because a better vote may still arrive.
     pub(super) fn decide(&mut self, local: &Local) -> Option<Transition> {
-        // A new leader would borrow this server's later records, through the thin link.
+        // A new leader would have to recover this server's later records, through its low-bandwidth link.
         if local.now_ms < local.abstains_until_ms {
             return None;
         }
@@ -62,8 +62,8 @@ impl Election {
         self.leaders(local).find(|report| has_quorum(report)).map(|report| report.leader)
     }
 
-    /// A reachable server that leads, if this server has no other to vote for. This server may not reach the quorum that
-    /// has elected it.
+    /// A reachable server that leads, if this server has no other to vote for. This server may not reach the quorum
+    /// that has elected it.
     fn elected_leader(&self, local: &Local) -> Option<ServerId> {
         if local.withholds_vote() {
             return None;

@@ -1,7 +1,7 @@
-//! Signs of life between a learner and its leader, and when the learner gives up on the leader.
+//! Heartbeats between a learner and its leader, and when the learner gives up on the leader.
 //!
-//! On a thin link, pings wait for seconds behind records. So all bytes of the leader count as contact, and the learner
-//! tells the leader unasked that they arrive.
+//! On a low-bandwidth link, pings wait for seconds behind records. So any bytes from the leader count as a heartbeat,
+//! and the learner tells the leader unasked that they arrive.
 
 use alloc::vec::Vec;
 use quorate_types::{JoinFailure, Role, ServerId};
@@ -15,23 +15,23 @@ use crate::zab::Transition;
 impl Follower {
     pub(crate) fn on_arriving(&mut self, connection: ConnectionId, local: &mut Local, out: &mut Vec<Output>) {
         if self.connection == Some(connection) {
-            self.record_contact(true, local);
+            self.record_heartbeat(true, local);
             self.progress += 1;
             self.pong_if_overdue(local, out);
         }
     }
 
-    pub(super) fn record_contact(&mut self, is_congested: bool, local: &mut Local) {
+    pub(super) fn record_heartbeat(&mut self, is_congested: bool, local: &mut Local) {
         if self.expects_pings() {
-            local.patience.record_silence(self.leader, self.contact.at_ms);
+            local.failure_detector.record_silence(self.leader, self.heartbeat.at_ms);
         }
-        self.contact = local.patience.next_contact(self.leader, self.contact, is_congested, local.now_ms);
+        self.heartbeat = local.failure_detector.next_heartbeat(self.leader, self.heartbeat, is_congested, local.now_ms);
     }
 
     /// Tells the leader that its data arrive, if no ping has arrived between them for some time.
     pub(super) fn pong_if_overdue(&mut self, local: &Local, out: &mut Vec<Output>) {
         if self.expects_pings() && local.now_ms >= self.last_pong_ms + 2 * local.config.timing.ping_ms {
-            self.contact.is_congested = true;
+            self.heartbeat.is_congested = true;
             self.pong(Message::UNASKED, local, out);
         }
     }
@@ -52,10 +52,10 @@ impl Follower {
     }
 
     pub(crate) fn tick(&mut self, local: &mut Local, out: &mut Vec<Output>) -> Option<Transition> {
-        if local.patience.has_passed(self.deadline_ms(local)) {
+        if local.failure_detector.has_passed(self.deadline_ms(local)) {
             match self.expects_pings() {
-                true => local.links.set_given_up(self.leader, self.contact.at_ms),
-                false => local.patience.record_failed_attempt(),
+                true => local.links.set_given_up(self.leader, self.heartbeat.at_ms),
+                false => local.failure_detector.record_failed_attempt(),
             }
             return Some(self.fail(JoinFailure::TimedOut));
         }
@@ -70,7 +70,7 @@ impl Follower {
     }
 
     pub(crate) fn silence_ms(&self, local: &Local) -> u64 {
-        local.patience.silence_ms(self.contact.at_ms)
+        local.failure_detector.silence_ms(self.heartbeat.at_ms)
     }
 
     /// A leader with an epoch sends pings. Before that, the leader may need more time to find a quorum.
@@ -81,8 +81,8 @@ impl Follower {
     /// When this server gives up on the leader.
     fn deadline_ms(&self, local: &Local) -> u64 {
         match self.expects_pings() {
-            true => local.patience.deadline_ms(self.leader, self.contact),
-            false => self.contact.at_ms + local.patience.attempt_ms([self.leader]),
+            true => local.failure_detector.deadline_ms(self.leader, self.heartbeat),
+            false => self.heartbeat.at_ms + local.failure_detector.attempt_timeout_ms([self.leader]),
         }
     }
 }

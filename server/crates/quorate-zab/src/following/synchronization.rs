@@ -32,7 +32,8 @@ impl Follower {
             return Some(Transition::Halt(Halt::Diverged { common: base.zxid }));
         }
         self.leader_readmits = readmits;
-        // A lender has no quorum, but this server had the promises of one when it chose the lender.
+        // The source of a log recovery has no quorum, but this server had the promises of one when it chose that
+        // source.
         local.has_met_quorum = true;
         match plan {
             Plan::Diff | Plan::Trunc => {
@@ -82,7 +83,7 @@ impl Follower {
         }
         self.stage = Stage::Broadcast;
         local.has_leader = true;
-        local.patience.record_success();
+        local.failure_detector.record_success();
         local.join_attempts.on_progress();
         local.commit = local.commit.max(commit);
         local.deliver(out);

@@ -36,7 +36,7 @@ impl Leader {
     ) {
         let Some(learner) = self.learners.get_mut(&connection) else { return };
         // The first acknowledgement answers the plan.
-        let is_through = learner.matched != Zxid::ZERO && durable > learner.matched;
+        let proves_delivery = learner.matched != Zxid::ZERO && durable > learner.matched;
         if !learner.record_ack(durable, local.now_ms) {
             // The learner acknowledges a record that was not sent to it.
             self.drop_learner(connection, local, out);
@@ -47,8 +47,8 @@ impl Leader {
             LearnerStage::Snapshot { base } if durable == base.zxid => learner.stream_from(base),
             _ => {}
         }
-        let is_congested = learner.contact.is_congested;
-        self.record_contact(connection, is_congested, is_through, local);
+        let is_congested = learner.heartbeat.is_congested;
+        self.record_heartbeat(connection, is_congested, proves_delivery, local);
         self.advance_commit(local, out);
     }
 
@@ -67,11 +67,12 @@ impl Leader {
         }
         local.commit = local.commit.max(reached);
         local.deliver(out);
-        // The marker is delivered once it is also durable on this server's own disk, perhaps later than at a quorum.
+        // The marker is committed now. Its delivery can still wait for this server's own disk, if that disk is far
+        // behind or short of space.
         if self.stage == Stage::Synchronizing && local.history.delivered() >= marker {
             self.enter_stage(Stage::Broadcast, local);
             local.has_leader = true;
-            local.patience.record_success();
+            local.failure_detector.record_success();
             local.join_attempts.on_progress();
             out.push(Output::Established(self.epoch));
         }
@@ -109,11 +110,11 @@ impl Leader {
         self.send_commit(connection, local, out);
     }
 
-    /// The last record that may be sent to a learner now: to a voter or a borrower all records, to other learners
-    /// only committed ones.
+    /// The last record that may be sent to a learner now: to a voter or the target of a log recovery all records, to
+    /// other learners only committed ones.
     fn send_limit(&self, connection: ConnectionId, local: &Local) -> Zxid {
         let server = self.learners.get(&connection).map(|learner| learner.server);
-        if server.is_some_and(|server| local.configs.is_voter(server) || self.borrower == Some(server)) {
+        if server.is_some_and(|server| local.configs.is_voter(server) || self.log_target == Some(server)) {
             local.history.last()
         } else {
             local.commit.min(local.history.last())

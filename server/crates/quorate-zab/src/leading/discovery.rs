@@ -39,7 +39,7 @@ impl Leader {
 
     /// Chooses the epoch once a quorum of every active configuration has reported its promises.
     pub(super) fn choose_epoch(&mut self, local: &mut Local, out: &mut Vec<Output>) {
-        if self.stage != Stage::CollectingEpochs || !(self.is_quorum(local, |_| true) || self.is_lending()) {
+        if self.stage != Stage::CollectingEpochs || !(self.is_quorum(local, |_| true) || self.is_log_source()) {
             return;
         }
         let promised = self.learners.values().map(|learner| learner.accepted_epoch);
@@ -86,7 +86,7 @@ impl Leader {
         let server = learner.server;
         let (is_counted, last) = (ack.is_counted && learner.voting_status == crate::VotingStatus::Voter, ack.last.zxid);
         learner.stage = LearnerStage::Promised(ack);
-        self.record_contact(connection, false, false, local);
+        self.record_heartbeat(connection, false, false, local);
         match &mut self.stage {
             Stage::CollectingPromises { promised, ahead } => {
                 if is_counted && local.configs.is_voter(server) {
@@ -97,7 +97,9 @@ impl Leader {
                     }
                 }
                 self.finish_discovery(local, out);
-                return self.lend(connection, local, out).or_else(|| self.borrow_if_behind(false, local, out));
+                return self
+                    .begin_log_recovery(connection, local, out)
+                    .or_else(|| self.recover_log_if_behind(false, local, out));
             }
             // `last` needs no check here: records that only the learner has were not committed, and never will be.
             Stage::Synchronizing | Stage::Broadcast => self.plan(connection, local, out),
@@ -116,9 +118,9 @@ impl Leader {
         let marker = Zxid::new(self.epoch, 0);
         let own = Promise { epoch: self.epoch, leader: Some(local.me()) };
         assert_eq!(local.promise, own, "ElectionSafety: begins an epoch without its own promise");
-        (self.marker, self.borrower, local.has_met_quorum) = (Some(marker), None, true);
+        (self.marker, self.log_target, local.has_met_quorum) = (Some(marker), None, true);
         self.enter_stage(Stage::Synchronizing, local);
-        let payload = local.marker_payload(self.missing_founding_id(local));
+        let payload = local.marker_payload(self.missing_incarnation_id(local));
         local.extend(FrameKind::Marker, marker, &payload, out);
         let connections: Vec<ConnectionId> = self.learners.keys().copied().collect();
         for connection in connections {

@@ -5,10 +5,10 @@ use alloc::vec::Vec;
 use quorate_types::{Epoch, Frame, LogPosition, ServerId, Zxid};
 
 use crate::config::Limits;
+use crate::failure_detector::Heartbeat;
+use crate::fsync_latency::FsyncLatency;
 use crate::links::FollowerInfo;
 use crate::message::{Message, VotingStatus};
-use crate::pace::Pace;
-use crate::patience::Contact;
 
 /// The size of the first appends on a connection. An append that is interrupted is sent again as a whole, so a link has
 /// to show first that it carries larger ones.
@@ -48,7 +48,7 @@ pub(crate) struct Learner {
     /// The sequence number of the last ping before the learner's first plan.
     pub(crate) plan_ping: Option<u64>,
     /// The last proof that the learner receives this leader's messages.
-    pub(crate) contact: Contact,
+    pub(crate) heartbeat: Heartbeat,
     /// When the learner's synchronization or durable log last made progress, or when the learner last had nothing to
     /// acknowledge.
     pub(crate) last_progress_ms: u64,
@@ -57,7 +57,7 @@ pub(crate) struct Learner {
     /// The `progress` in the last [`Message::Pong`].
     progress: u64,
     /// How long the learner's disk takes.
-    pub(crate) pace: Pace,
+    pub(crate) fsync_latency: FsyncLatency,
     /// The appends without an acknowledgement: last zxid, bytes and records of each.
     in_flight: VecDeque<(Zxid, usize, usize)>,
     in_flight_bytes: usize,
@@ -107,11 +107,11 @@ impl Learner {
             is_up_to_date: false,
             last_pong: 0,
             plan_ping: None,
-            contact: Contact::at(now_ms),
+            heartbeat: Heartbeat::at(now_ms),
             last_progress_ms: now_ms,
             latency_ms: None,
             progress: 0,
-            pace: Pace::default(),
+            fsync_latency: FsyncLatency::default(),
             in_flight: VecDeque::new(),
             in_flight_bytes: 0,
             in_flight_records: 0,
@@ -130,7 +130,7 @@ impl Learner {
         self.last_progress_ms = now_ms;
         self.in_flight.clear();
         (self.in_flight_bytes, self.in_flight_records) = (0, 0);
-        self.pace.cancel();
+        self.fsync_latency.cancel();
     }
 
     /// Whether a message from the learner is valid now: it has to name the epoch that the learner has last
@@ -158,7 +158,7 @@ impl Learner {
         self.in_flight.push_back((last.zxid(), bytes, frames.len()));
         self.in_flight_bytes += bytes;
         self.in_flight_records += frames.len();
-        self.pace.begin(now_ms);
+        self.fsync_latency.begin(now_ms);
     }
 
     /// Handles an acknowledgement. Returns `false` if it names a record that was not sent.
@@ -180,7 +180,7 @@ impl Learner {
             self.acked_bytes = self.acked_bytes.saturating_add(bytes);
         }
         if has_advanced {
-            self.pace.end(now_ms, self.has_unacked());
+            self.fsync_latency.end(now_ms, self.has_unacked());
         }
         true
     }

@@ -1,12 +1,12 @@
-//! A leader transfers leadership if its disk is slower than the disks of a quorum without it. The leader would not delay
-//! writes at first, but it limits the records that are not durable on its own disk.
+//! A leader transfers leadership if its disk is slower than the disks of a quorum without it. The leader would not
+//! delay writes at first, but it limits the records that are not durable on its own disk.
 //!
 //! Disks are compared with each other, not with a limit: if all of them are slow, another leader would be no better.
 
 use super::Leader;
 use crate::local::Local;
 
-/// The pace below which no disk counts as slow, in milliseconds.
+/// A disk whose fsync latency is below this never counts as slow, however much faster the others are.
 const SLOW_MS: u64 = 100;
 
 /// The leader's disk counts as slower than others if it takes this multiple of their time.
@@ -28,7 +28,7 @@ impl Leader {
         self.slow_disk.checked_ms = local.now_ms;
         if !self.is_slower_than_others(local) {
             self.slow_disk.slower_ms = self.slow_disk.slower_ms.saturating_sub(elapsed_ms);
-        } else if local.disk_pace.is_busy() {
+        } else if local.fsync_latency.is_busy() {
             // The duration of the last sync says nothing new while the disk is idle.
             self.slow_disk.slower_ms += elapsed_ms;
         }
@@ -38,10 +38,11 @@ impl Leader {
     }
 
     fn is_slower_than_others(&self, local: &Local) -> bool {
-        let own_ms = local.disk_pace.ms(local.now_ms);
+        let own_ms = local.fsync_latency.ms(local.now_ms);
         let is_faster = |server| {
-            self.intact_learner(server)
-                .is_some_and(|learner| learner.is_up_to_date && RATIO * learner.pace.ms(local.now_ms) <= own_ms)
+            self.intact_learner(server).is_some_and(|learner| {
+                learner.is_up_to_date && RATIO * learner.fsync_latency.ms(local.now_ms) <= own_ms
+            })
         };
         own_ms >= SLOW_MS && local.configs.is_quorum(is_faster)
     }

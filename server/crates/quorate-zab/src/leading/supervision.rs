@@ -20,7 +20,7 @@ const EPOCHS_AT_ONCE: u64 = 3;
 impl Leader {
     pub(crate) fn tick(&mut self, local: &mut Local, out: &mut Vec<Output>) -> Option<Transition> {
         let has_failed = self.has_failed(local);
-        if let Some(transition) = self.borrow_if_behind(has_failed, local, out) {
+        if let Some(transition) = self.recover_log_if_behind(has_failed, local, out) {
             return Some(transition);
         }
         if has_failed {
@@ -53,29 +53,31 @@ impl Leader {
         if needs_new_epoch { self.next_ping_ms.min(self.next_epoch_ms(local)) } else { self.next_ping_ms }
     }
 
-    /// The answers of the learner wait behind a long message. It would end the connection if nothing reached it.
+    /// Handles the arrival of a part of a long message from a learner, behind which its answers to pings wait. This
+    /// proves that our messages reach the learner, too, because the learner would otherwise have closed the connection.
     pub(crate) fn on_arriving(&mut self, connection: ConnectionId, local: &mut Local) {
-        self.record_contact(connection, true, true, local);
+        self.record_heartbeat(connection, true, true, local);
     }
 
-    /// Notes a sign of life of a learner. `is_through`: it shows that what follows the learner's plan reaches the learner.
-    /// Only that keeps an established leader in office: otherwise, learners that connect again and again could keep a
-    /// leader whose records never arrive.
-    pub(super) fn record_contact(
+    /// Records a heartbeat of a learner. `proves_delivery` says that the learner receives this leader's records and
+    /// pings, and not only the first messages of a connection. Only such heartbeats keep an established leader in
+    /// office. Otherwise, learners that connect again and again could keep a leader whose records never arrive.
+    pub(super) fn record_heartbeat(
         &mut self,
         connection: ConnectionId,
         is_congested: bool,
-        is_through: bool,
+        proves_delivery: bool,
         local: &mut Local,
     ) {
         let Some(learner) = self.learners.get_mut(&connection) else { return };
-        let contact = local.patience.next_contact(learner.server, learner.contact, is_congested, local.now_ms);
-        let before = core::mem::replace(&mut learner.contact, contact);
-        if learner.voting_status == VotingStatus::Voter && (is_through || self.stage != Stage::Broadcast) {
-            self.contacts.insert(learner.server, contact);
+        let heartbeat =
+            local.failure_detector.next_heartbeat(learner.server, learner.heartbeat, is_congested, local.now_ms);
+        let before = core::mem::replace(&mut learner.heartbeat, heartbeat);
+        if learner.voting_status == VotingStatus::Voter && (proves_delivery || self.stage != Stage::Broadcast) {
+            self.heartbeats.insert(learner.server, heartbeat);
         }
-        if is_through && local.configs.is_voter(learner.server) {
-            local.patience.record_silence(learner.server, before.at_ms);
+        if proves_delivery && local.configs.is_voter(learner.server) {
+            local.failure_detector.record_silence(learner.server, before.at_ms);
         }
     }
 
@@ -97,17 +99,17 @@ impl Leader {
     /// Whether this leader has waited too long for a quorum, and has to step down so that another server can lead.
     fn has_failed(&self, local: &Local) -> bool {
         let timing = local.config.timing;
-        let is_over = |limit_ms| local.patience.has_passed(self.since_ms + limit_ms);
-        let attempt_ms = || local.patience.attempt_ms(local.configs.voters());
+        let is_over = |limit_ms| local.failure_detector.has_passed(self.since_ms + limit_ms);
+        let attempt_ms = || local.failure_detector.attempt_timeout_ms(local.configs.voters());
         match self.stage {
             Stage::CollectingEpochs => is_over(attempt_ms()),
-            Stage::Promising => local.disk_pace.busy_ms(local.now_ms) >= timing.hang_limit_ms,
-            Stage::CollectingPromises { .. } if self.borrower.is_some() => !self.is_lending(),
+            Stage::Promising => local.fsync_latency.busy_ms(local.now_ms) >= timing.hang_limit_ms,
+            Stage::CollectingPromises { .. } if self.log_target.is_some() => !self.is_log_source(),
             Stage::CollectingPromises { ref ahead, .. } => {
                 // Voters that answer are waited for: their disks may be slow.
-                let answers = |server| !ahead.contains_key(&server) && self.has_contact(server, local);
+                let answers = |server| !ahead.contains_key(&server) && self.hears_from(server, local);
                 let is_promising = |learner: &Learner| learner.awaited_epoch.is_some() && answers(learner.server);
-                let is_answered = self.has_quorum_contact(local) && self.learners.values().any(is_promising);
+                let is_answered = self.hears_from_quorum(local) && self.learners.values().any(is_promising);
                 is_over(if is_answered { timing.hang_limit_ms } else { attempt_ms() })
             }
             Stage::Synchronizing => {
@@ -116,44 +118,47 @@ impl Leader {
                 };
                 let last_progress_ms =
                     self.learners.values().filter_map(progress_of_voter).chain([self.since_ms]).max().unwrap_or(0);
-                local.now_ms >= last_progress_ms + timing.hang_limit_ms || !self.has_quorum_contact(local)
+                local.now_ms >= last_progress_ms + timing.hang_limit_ms || !self.hears_from_quorum(local)
             }
-            Stage::Broadcast => !self.has_quorum_contact(local),
+            Stage::Broadcast => !self.hears_from_quorum(local),
         }
     }
 
     fn record_failure(&self, local: &mut Local) {
         local.failed_as_leader_ms = Some(local.now_ms);
         if self.phase() == Phase::Discovery {
-            return local.patience.record_failed_attempt();
+            return local.failure_detector.record_failed_attempt();
         }
         for learner in self.learners.values().filter(|learner| local.configs.is_voter(learner.server)) {
-            local.links.set_given_up(learner.server, learner.contact.at_ms);
+            local.links.set_given_up(learner.server, learner.heartbeat.at_ms);
         }
     }
 
     /// Whether a quorum has answered recently. Otherwise another leader may have replaced this one.
-    fn has_quorum_contact(&self, local: &Local) -> bool {
-        local.configs.is_quorum(|server| self.has_contact(server, local))
+    fn hears_from_quorum(&self, local: &Local) -> bool {
+        local.configs.is_quorum(|server| self.hears_from(server, local))
     }
 
-    fn has_contact(&self, server: ServerId, local: &Local) -> bool {
-        server == local.me() || self.contacts.get(&server).is_some_and(|last| !local.patience.is_lost(server, *last))
+    fn hears_from(&self, server: ServerId, local: &Local) -> bool {
+        server == local.me()
+            || self.heartbeats.get(&server).is_some_and(|last| !local.failure_detector.is_suspected(server, *last))
     }
 
     /// For how long no quorum has answered.
     pub(crate) fn silence_ms(&self, local: &Local) -> u64 {
-        let contact_ms = |server| match server == local.me() {
+        let heartbeat_ms = |server| match server == local.me() {
             true => local.now_ms,
-            false => self.contacts.get(&server).map_or(0, |last| last.at_ms),
+            false => self.heartbeats.get(&server).map_or(0, |last| last.at_ms),
         };
-        let is_reached = |at_ms: &u64| local.configs.is_quorum(|server| contact_ms(server) >= *at_ms);
-        local.patience.silence_ms(local.configs.voters().map(contact_ms).filter(is_reached).max().unwrap_or(0))
+        let is_reached = |at_ms: &u64| local.configs.is_quorum(|server| heartbeat_ms(server) >= *at_ms);
+        local
+            .failure_detector
+            .silence_ms(local.configs.voters().map(heartbeat_ms).filter(is_reached).max().unwrap_or(0))
     }
 
     /// Whether this server waits for the promises of a quorum that will not come.
     pub(crate) fn is_hopeless(&self, local: &Local) -> bool {
-        let needs_quorum = self.phase() == Phase::Discovery && self.borrower.is_none();
+        let needs_quorum = self.phase() == Phase::Discovery && self.log_target.is_none();
         needs_quorum && !local.configs.is_quorum(|server| self.may_join(server, local))
     }
 
@@ -174,7 +179,7 @@ impl Leader {
     fn drop_lost_learners(&mut self, local: &mut Local, out: &mut Vec<Output>) {
         let timing = local.config.timing;
         let is_lost = |learner: &Learner| {
-            let is_silent = local.patience.is_lost(learner.server, learner.contact);
+            let is_silent = local.failure_detector.is_suspected(learner.server, learner.heartbeat);
             let stuck_ms = local.now_ms.saturating_sub(learner.last_progress_ms);
             let is_stuck = stuck_ms >= timing.hang_limit_ms;
             match learner.stage {
@@ -203,8 +208,8 @@ impl Leader {
     }
 
     /// Whether a learner needs a later epoch. This is the case if the learner has already promised a later epoch, or if
-    /// it is amnesiac and connected too late for the marker of the present epoch to readmit it. A history also needs one
-    /// to get the id of its founding, and to overrule a recovery. Returns `false` without an up-to-date quorum, because
+    /// it is amnesiac and connected too late for the marker of the present epoch to readmit it. A history also needs
+    /// one to get its incarnation id, and to overrule a recovery. Returns `false` without an up-to-date quorum, because
     /// then a new epoch could fail.
     fn needs_new_epoch(&self, local: &Local) -> bool {
         let awaits_readmission = |learner: &Learner| {
@@ -213,7 +218,7 @@ impl Leader {
         let is_wanted = self.promised_by_learner.is_some_and(|epoch| epoch > self.epoch)
             || self.learners.values().any(awaits_readmission)
             || local.has_recovery_to_overrule()
-            || self.missing_founding_id(local).is_some();
+            || self.missing_incarnation_id(local).is_some();
         is_wanted && self.is_quorum(local, |learner| learner.is_up_to_date)
     }
 

@@ -51,12 +51,12 @@ impl Leader {
         let is_able = |learner: &&Learner| is_wanted(learner.server) && self.can_take_over(learner, local);
         let able = self.learners.values().filter(is_able);
         let suitability = |learner: &&Learner| {
-            let sync_ms = learner.pace.ms(local.now_ms);
+            let sync_ms = learner.fsync_latency.ms(local.now_ms);
             (Reverse(sync_ms / PACE_UNIT_MS), learner.matched, learner.server)
         };
         let best = able.max_by_key(suitability).ok_or(NotTransferred::NoTarget)?;
         // The records in flight may need the rest of one sync, and another one.
-        let wait_ms = local.patience.limit_ms(best.server) + 2 * best.pace.ms(local.now_ms);
+        let wait_ms = local.failure_detector.timeout_ms(best.server) + 2 * best.fsync_latency.ms(local.now_ms);
         let (target, expires_ms) = (best.server, local.now_ms + wait_ms);
         self.transfer = Some(Transfer { target, expires_ms });
         Ok(target)

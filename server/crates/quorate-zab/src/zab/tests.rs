@@ -150,7 +150,7 @@ fn server_closes_connections_when_learner_knows_newer_configuration() {
     zab.start(0, &mut out);
     let connections = [(ConnectionId(2), ServerId(2), z(1, 1)), (ConnectionId(3), ServerId(3), Zxid::ZERO)];
     for (connection, peer, config_version) in connections {
-        // These learners cannot lend their logs.
+        // These learners do not support log recovery.
         let (origin, features) = (Origin::Accepted, Features::NONE);
         zab.step(0, Input::Connected { connection, peer, origin, features }, &mut out);
         let (accepted_epoch, voting_status) = (Epoch(0), VotingStatus::Voter);

@@ -169,7 +169,7 @@ pub(crate) fn check_message(world: &mut World, id: ServerId, connection: Connect
             assert_eq!(disk.promise, expected, "PromiseTruth: {id:?} asks for an epoch that it has not promised");
         }
         Message::Handoff { epoch, .. } if !world.oracle.leaders.contains_key(epoch) => {
-            world.oracle.count_event("handoff for a loan");
+            world.oracle.count_event("handoff for log recovery");
         }
         Message::Append { frames, .. } => check_bounded_memory(world, id, connection, frames.len()),
         _ => {}

@@ -56,7 +56,7 @@ impl WorldConfig {
             timing: Timing {
                 ping_ms: 20,
                 sync_limit_ms: 200,
-                patience_ms: 400,
+                timeout_extension_ms_max: 400,
                 init_limit_ms: 600,
                 slow_limit_ms: 200,
                 hang_limit_ms: 1_500,

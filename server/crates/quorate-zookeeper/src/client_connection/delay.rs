@@ -35,12 +35,12 @@ pub(super) struct Delay {
 impl<I> ClientConnection<I> {
     fn is_unread(&self) -> bool {
         let is_full = !self.outgoing.is_empty() || self.pending.len() >= OUTSTANDING_MAX;
-        self.received.waits_for_room() || is_full && !self.unsent.is_empty()
+        self.received.awaits_reservation() || is_full && !self.unsent.is_empty()
     }
 
     /// Whether the server causes this delay, and has not done so for a whole timeout.
     fn is_grace_period(&self, delay: &Delay) -> bool {
-        let waits_for_client = self.unsent.owed_bytes() > 0 && !self.received.waits_for_room();
+        let waits_for_client = self.unsent.backlog_bytes() > 0 && !self.received.awaits_reservation();
         !waits_for_client && delay.first.1.elapsed() < self.session.timeout
     }
 

@@ -1,4 +1,4 @@
-//! Tests of the pieces in which replies reach a socket.
+//! Tests of the chunks in which replies reach a socket.
 
 use std::future::poll_fn;
 use std::task::Waker;
@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::BytesMut;
 use quorate_jute::{Response, frame};
-use quorate_net::flow::{Flow, PIECE_BYTES};
+use quorate_net::flow::{CHUNK_BYTES, Flow};
 use quorate_net::threads::ApiThreads;
 use quorate_types::Names;
 use tokio::io::{AsyncReadExt, duplex};
@@ -22,10 +22,10 @@ fn output_of(value: &Bytes) -> Output {
 }
 
 #[tokio::test]
-async fn pieces_of_names_may_end_anywhere() {
+async fn chunks_of_names_may_end_anywhere() {
     let mut buffer = SendBuffer::new(Flow::new(DEAD_AFTER).open(None, |_| {}), false);
-    for first_bytes in PIECE_BYTES - 24..PIECE_BYTES + 4 {
-        let parts = [format!("{}/a", "x".repeat(first_bytes)), format!("b/{}/c", "ü".repeat(PIECE_BYTES))];
+    for first_bytes in CHUNK_BYTES - 24..CHUNK_BYTES + 4 {
+        let parts = [format!("{}/a", "x".repeat(first_bytes)), format!("b/{}/c", "ü".repeat(CHUNK_BYTES))];
         let names = Names::from_parts(parts.map(Into::into).into(), 5);
         let (mut expected, mut output, mut written) = (BytesMut::new(), Output::default(), Vec::new());
         frame::put(&mut expected, |out| Response::Names(names.iter().map(Into::into).collect()).encode(out));
@@ -37,14 +37,14 @@ async fn pieces_of_names_may_end_anywhere() {
 }
 
 #[test]
-fn value_waits_for_room_only_if_it_is_copied() {
+fn value_waits_for_memory_only_if_it_is_copied() {
     let (flow, value) = (Flow::new(DEAD_AFTER), Bytes::from(vec![7; 100_000]));
     let cx = &mut Context::from_waker(Waker::noop());
     for is_encrypted in [false, true] {
-        let all_room = flow.open(None, |_| {}).charge(Direction::Leaving, 1 << 30);
+        let everything = flow.open(None, |_| {}).charge(Direction::Outbound, 1 << 30);
         let (mut buffer, mut written) = (SendBuffer::new(flow.open(None, |_| {}), is_encrypted), Vec::new());
         assert_eq!(buffer.poll_write(&mut written, &mut output_of(&value), cx).is_pending(), is_encrypted);
-        drop(all_room);
+        drop(everything);
         assert!(buffer.poll_write(&mut written, &mut Output::default(), cx).is_ready());
         assert!(written[8..] == value);
     }

@@ -202,7 +202,7 @@ impl World {
 
     /// Executes one slice. Returns whether there is more work.
     pub(in crate::watch) fn work(&mut self) -> bool {
-        self.watches.work(&mut self.tree, &mut crate::rooms::Rooms::default(), &mut self.out)
+        self.watches.work(&mut self.tree, &mut crate::reservations::Reservations::default(), &mut self.out)
     }
 
     pub(in crate::watch) fn ready(&mut self, outbox: u64) {

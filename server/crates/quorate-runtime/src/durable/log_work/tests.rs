@@ -141,7 +141,7 @@ fn open(disk: &SimDisk) -> (Storage<SimDisk>, quorate_storage::Recovered) {
 }
 
 fn synced(token: u64) -> DiskInput {
-    DiskInput::Synced { incarnation: INCARNATION, token }
+    DiskInput::Synced { boot_id: INCARNATION, token }
 }
 
 fn without_room(mut inputs: Vec<DiskInput>) -> Vec<DiskInput> {

@@ -13,7 +13,7 @@ const SERVER: ServerId = ServerId(1);
 const DAMAGED_BYTES: usize = 500_000;
 
 fn work_on(disk: SimDisk, Storage { log, meta, snapshots }: Storage<SimDisk>) -> SnapshotWork<SimDisk> {
-    SnapshotWork::new(snapshots, FileCheck::new(disk, &crate::durable::LogWork::new(log, meta, 1)), CLUSTER, 1)
+    SnapshotWork::new(snapshots, DiskScrubber::new(disk, &crate::durable::LogWork::new(log, meta, 1)), CLUSTER, 1)
 }
 
 /// Returns a full disk on which the server has set damaged data aside.

@@ -117,7 +117,7 @@ impl StateGauges {
         self.foreign_members.set(status.foreign_members.len() as u64);
         self.failed_joins.set(status.failed_joins.map_or(0, |failed| failed.attempts.into()));
         self.files_unrepaired.set(status.has_unrepaired_files.into());
-        self.unsound.set(status.is_unsound.into());
+        self.unsound.set(status.is_corrupt.into());
         self.differs.set(status.differs_since.is_some().into());
         self.repairs.inner().store(status.repairs.into(), Ordering::Relaxed);
         self.znodes.set(status.znodes);

@@ -180,7 +180,7 @@ fn amnesiac_server_does_not_vote() {
 }
 
 #[test]
-fn centre_of_a_star_borrows_the_longest_log() {
+fn centre_of_a_star_recovers_the_longest_log() {
     for needs_snapshot in [false, true] {
         let mut world = World::new(7, WorldConfig::of(&[1, 2, 3, 4, 5]));
         assert_eq!(start_and_settle(&mut world, &[ONE, TWO, THREE, FOUR, FIVE]), FIVE);
@@ -196,7 +196,7 @@ fn centre_of_a_star_borrows_the_longest_log() {
         world.start(ONE);
         assert!(world.run_until(SETTLE_MS, |world| world.leader() == Some(ONE) && world.is_settled()));
         assert!(delivered(&world, ONE) > last);
-        assert_eq!(event_count(&world, "handoff for a loan"), 2, "there and back");
+        assert_eq!(event_count(&world, "handoff for log recovery"), 2, "there and back");
         assert_eq!(event_count(&world, "snapshot installed") > 0, needs_snapshot);
         assert_eq!(world.zab(ONE).unwrap().cut_links().len(), 4 * 3);
     }

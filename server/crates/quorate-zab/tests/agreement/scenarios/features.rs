@@ -1,6 +1,6 @@
 //! The features that all members support, during a rolling update and while a member is down.
 
-use quorate_types::{Features, FoundingId};
+use quorate_types::{Features, IncarnationId};
 use quorate_zab::{Digest, Input, MemberRole, Message, Output, PeerOutput, RememberedFeatures, Zab};
 
 use super::membership::{participants, reconfigure, reconfigure_to};
@@ -81,7 +81,7 @@ fn features_are_remembered_only_if_announced_at_the_same_time() {
 #[test]
 fn features_of_another_founding_are_forgotten() {
     let mut world = without_server_3(WorldConfig::of(&[1, 2, 3]));
-    let foreign = RememberedFeatures { founding_id: Some(FoundingId(77)), ..remembered(&world, ONE) };
+    let foreign = RememberedFeatures { incarnation_id: Some(IncarnationId(77)), ..remembered(&world, ONE) };
     crash(&mut world, &[ONE]);
     start_with(&mut world, ONE, foreign);
     assert_eq!(world.zab(ONE).unwrap().common_features(), Features::NONE);

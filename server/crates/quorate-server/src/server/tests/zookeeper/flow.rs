@@ -1,26 +1,26 @@
-//! Tests of clients that read slowly, and of requests that wait for room.
+//! Tests of clients that read slowly, and of requests that wait for memory.
 
 use quorate_jute::response::PING_XID;
-use quorate_net::flow::{Direction, Room};
+use quorate_net::flow::{Direction, Reservation};
 
 use super::*;
 
 static VALUE: [u8; 900_000] = [b'x'; 900_000];
 
-/// Large enough to need room, and small enough for the buffers of a socket.
+/// Large enough to need a reservation, and small enough for the buffers of a socket.
 const WAITING_BYTES: usize = 30_000;
 
 /// The size of a direction of the pool, in a process without a limit of memory.
 const POOL_BYTES: usize = 256 << 20;
 
 impl TestServer {
-    fn take_room(&self, bytes: usize) -> Room {
-        self.server.handles().flow.open(None, |_| {}).charge(Direction::Arriving, bytes)
+    fn reserve(&self, bytes: usize) -> Reservation {
+        self.server.handles().flow.open(None, |_| {}).charge(Direction::Inbound, bytes)
     }
 
     /// Leaves room for one request at a time. An eighth of the pool is for other tenants.
-    fn take_most_room(&self) -> Room {
-        self.take_room(POOL_BYTES / 8 * 7 - 1)
+    fn reserve_most(&self) -> Reservation {
+        self.reserve(POOL_BYTES / 8 * 7 - 1)
     }
 
     /// Connects a client with the shortest timeout, which owns an ephemeral znode.
@@ -49,14 +49,14 @@ impl TestServer {
 async fn client_whose_request_waits_gets_events_and_pings_and_keeps_its_session() {
     let server = TestServer::start(ZooKeeperSettings::default()).await;
     let (mut client, mut other) = (server.connect_owner("/a").await, server.connect().await);
-    let room = server.take_room(POOL_BYTES);
+    let reservation = server.reserve(POOL_BYTES);
     client.send(&[get("/a", true), set("/a", &VALUE[..WAITING_BYTES], -1), Request::Ping]).await;
     assert_eq!(client.receive(OpCode::GetData).await, "Some(\"x\")");
     assert_eq!(other.call(set("/a", &VALUE[..8_000], -1)).await, "version 1 children 0");
     assert_eq!(client.receive(OpCode::Ping).await, "event 3 /a");
     server.wait_for_one_timeout().await;
     assert!(client.message().await.unwrap().starts_with(&PING_XID.to_be_bytes()));
-    drop(room);
+    drop(reservation);
     assert_eq!(client.receive(OpCode::SetData).await, "version 2 children 0");
     assert_eq!(client.receive(OpCode::Ping).await, "Empty");
     server.stop().await;
@@ -65,7 +65,8 @@ async fn client_whose_request_waits_gets_events_and_pings_and_keeps_its_session(
 #[tokio::test]
 async fn waiting_request_does_not_keep_a_session_for_ever() {
     let server = TestServer::start(ZooKeeperSettings::default()).await;
-    let (mut client, _room) = (server.connect_owner("/a").await, server.take_room(POOL_BYTES));
+    let mut client = server.connect_owner("/a").await;
+    let _reservation = server.reserve(POOL_BYTES);
     let reply = tokio::time::timeout(TIMEOUT, client.call(set("/a", &VALUE[..WAITING_BYTES], -1)));
     assert_eq!(reply.await.unwrap(), "closed");
     assert_eq!(server.connect().await.call(get("/a", false)).await, "error -101");
@@ -75,7 +76,8 @@ async fn waiting_request_does_not_keep_a_session_for_ever() {
 #[tokio::test]
 async fn writers_take_turns_and_only_a_stalled_one_is_closed() {
     let server = TestServer::start(ZooKeeperSettings::default()).await;
-    let (mut stalled, _room) = (server.connect().await, server.take_most_room());
+    let mut stalled = server.connect().await;
+    let _reservation = server.reserve_most();
     let mut out = BytesMut::new();
     stalled.encode(&create("/a", 0), &mut out);
     stalled.encode(&set("/a", &VALUE, -1), &mut out);
@@ -109,9 +111,10 @@ async fn requests_are_read_while_a_reply_waits_for_its_client() {
 }
 
 #[tokio::test]
-async fn client_that_does_not_read_cannot_keep_the_room_of_its_request() {
+async fn client_that_does_not_read_cannot_keep_the_reservation_of_its_request() {
     let server = TestServer::start(ZooKeeperSettings::default()).await;
-    let (mut stalled, _room) = (server.connect().await, server.take_most_room());
+    let mut stalled = server.connect().await;
+    let _reservation = server.reserve_most();
     stalled.call(create("/a", 0)).await;
     stalled.call(set("/a", &VALUE, -1)).await;
     stalled.send(&[vec![get("/a", false); 8], vec![set("/a", &VALUE[..WAITING_BYTES], -1)]].concat()).await;

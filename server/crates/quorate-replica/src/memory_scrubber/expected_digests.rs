@@ -7,19 +7,21 @@ use quorate_zab::Digest;
 
 use crate::limits::EXPECTED_DIGESTS_MAX;
 
-/// Ordered by zxid.
+/// The digests are ordered by their zxids, the oldest first.
 #[derive(Debug, Default)]
 pub(super) struct ExpectedDigests(VecDeque<Digest>);
 
 impl ExpectedDigests {
-    /// Adds a digest. Ignores it if too many are stored: a later digest also covers the earlier changes.
+    /// Adds a digest from the leader, or drops it if too many are stored. Dropping hides no difference, because each
+    /// later digest covers all earlier changes, too.
     pub(super) fn add(&mut self, digest: Digest) {
         if self.0.back().is_none_or(|last| last.zxid < digest.zxid) && self.0.len() < EXPECTED_DIGESTS_MAX {
             self.0.push_back(digest);
         }
     }
 
-    /// Whether the state has the leader's digest; `None` if that is not known for its zxid.
+    /// Whether the tree has the same digest as the leader had at the same zxid. Returns `None` if the leader has sent
+    /// no digest for that zxid.
     pub(super) fn matches(&mut self, tree: &Tree) -> Option<bool> {
         while self.0.front()?.zxid < tree.applied() {
             self.0.pop_front();
@@ -36,7 +38,8 @@ mod tests {
 
     #[test]
     fn a_digest_is_compared_only_with_the_state_at_its_zxid() {
-        let (mut digests, mut tree) = (ExpectedDigests::default(), Tree::new(0));
+        let mut digests = ExpectedDigests::default();
+        let mut tree = Tree::new(0);
         for (zxid, value) in [(5, tree.digest()), (5, 0), (7, 0), (8, 0)] {
             digests.add(Digest { zxid: Zxid(zxid), value });
         }

@@ -1,4 +1,4 @@
-//! The problems of members whose data is from different foundings: after a recovery, or with a stray disk.
+//! The problems of members whose data is from different incarnations: after a recovery, or with a leftover disk.
 
 use quorate_client::proto::{self, Recovery, ServerFigures};
 use quorate_client::{Member, MemberState, Membership};
@@ -7,12 +7,12 @@ use super::Severity::{Critical, Warning};
 use super::{ClusterProblem, Ensemble, name_servers, problem};
 use crate::time::Timestamp;
 
-const STRAY_PAGE: &str = "operating/wrong-data.md#a-disk-of-another-ensemble";
+const FOREIGN_DISK_PAGE: &str = "operating/wrong-data.md#a-disk-of-another-ensemble";
 const RECOVERY_PAGE: &str = "operating/lost-disks.md#when-old-members-return";
 
 impl Ensemble {
     /// Two servers call each other foreign, so only the word of one that serves together with others counts.
-    pub(super) fn is_stray(&self, id: u32) -> bool {
+    pub(super) fn is_outnumbered(&self, id: u32) -> bool {
         let with_state = |state| self.status.members.iter().filter(move |member| member.state == state);
         let has_learners = with_state(MemberState::Following).chain(with_state(MemberState::Observing)).count() > 0;
         let leads_others = |id| has_learners && with_state(MemberState::Leading).any(|leader| leader.server_id == id);
@@ -28,13 +28,14 @@ impl Ensemble {
 
     fn undecided_recoveries(&self) -> impl Iterator<Item = &Recovery> {
         let recoveries = self.figures().flat_map(|(_, figures)| &figures.recoveries);
-        recoveries.filter(|recovery| !self.is_stray(recovery.recovered_id) && !self.is_stray(recovery.old_id))
+        recoveries
+            .filter(|recovery| !self.is_outnumbered(recovery.recovered_id) && !self.is_outnumbered(recovery.old_id))
     }
 
-    pub(super) fn of_foundings(&self) -> Vec<ClusterProblem> {
+    pub(super) fn of_incarnations(&self) -> Vec<ClusterProblem> {
         let members = self.status.members.iter().map(|member| member.server_id);
-        let strays = members.filter(|id| self.is_stray(*id)).map(of_stray);
-        strays.chain(self.of_recovery().or_else(|| self.of_undecided_foundings())).collect()
+        let outnumbered = members.filter(|id| self.is_outnumbered(*id)).map(of_outnumbered);
+        outnumbered.chain(self.of_recovery().or_else(|| self.of_undecided_incarnations())).collect()
     }
 
     /// For old members that wait for the operator.
@@ -63,10 +64,10 @@ impl Ensemble {
         Some(problem(Critical, None, RECOVERY_PAGE, text))
     }
 
-    /// For foundings of which none has a majority.
-    fn of_undecided_foundings(&self) -> Option<ClusterProblem> {
-        let (id, other) = self.figures().filter(|(id, _)| !self.is_stray(*id)).find_map(|(id, figures)| {
-            let other = figures.foreign_ids.iter().find(|other| !self.is_stray(**other))?;
+    /// For incarnations of which none has a majority.
+    fn of_undecided_incarnations(&self) -> Option<ClusterProblem> {
+        let (id, other) = self.figures().filter(|(id, _)| !self.is_outnumbered(*id)).find_map(|(id, figures)| {
+            let other = figures.foreign_ids.iter().find(|other| !self.is_outnumbered(**other))?;
             Some((id, *other))
         })?;
         let disks: Vec<String> = self.figures().filter_map(|(id, figures)| describe_disk(id, figures)).collect();
@@ -90,17 +91,17 @@ impl Ensemble {
         let text = format!(
             "servers {id} and {other} have data from different foundings of an ensemble with this name{disks}: {remedy}"
         );
-        Some(problem(Critical, None, STRAY_PAGE, text))
+        Some(problem(Critical, None, FOREIGN_DISK_PAGE, text))
     }
 }
 
-fn of_stray(id: u32) -> ClusterProblem {
+fn of_outnumbered(id: u32) -> ClusterProblem {
     let text = format!(
         "server {id} has data from another founding of an ensemble with this name, and does not count: start it with its \
          right disk. Or drop the writes that only this data has: stop the server, run `quorate set-aside DATA_DIR` on \
          its host, and start it again"
     );
-    problem(Warning, id, STRAY_PAGE, text)
+    problem(Warning, id, FOREIGN_DISK_PAGE, text)
 }
 
 /// `None` for a server without data, or of an earlier release.

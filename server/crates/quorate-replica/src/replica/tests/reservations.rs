@@ -2,17 +2,17 @@
 
 use super::*;
 use crate::outbox::own_delivery_bytes;
-use crate::{Demand, OutboxRoom};
+use crate::{Demand, OutboxReservation};
 
 /// Returns a server with the ordered outboxes 1 and 2, and the zxid before the txn with 1,000 children of `/large`.
-fn server_without_spare_room() -> (Server, Zxid) {
+fn server_without_spare_memory() -> (Server, Zxid) {
     let mut server = Server::new();
     (1..=2).for_each(|outbox| server.open(outbox, Order::Fifo));
     server.send(1, 0, create("/large", CreateMode::Persistent));
     server.sync_all();
     let before = server.replica.tree().applied();
     server.send_creates_in_turn(1, "/large/a-child-with-a-long-name-", 1_000);
-    server.step(Input::Control(Control::SpareRoom(0)));
+    server.step(Input::Control(Control::SpareBytes(0)));
     server.sync_all();
     server.take_deliveries();
     (server, before)
@@ -23,40 +23,40 @@ fn list() -> LocalOp {
 }
 
 impl Server {
-    fn take_claim(&mut self) -> OutboxRoom {
-        let claims = std::mem::take(&mut self.replica.effects_mut().claims);
-        assert_eq!(claims.len(), 1, "{claims:?}");
-        claims[0]
+    fn take_request(&mut self) -> OutboxReservation {
+        let reservations = std::mem::take(&mut self.replica.effects_mut().reservations);
+        assert_eq!(reservations.len(), 1, "{reservations:?}");
+        reservations[0]
     }
 
-    fn grant(&mut self, room: OutboxRoom) {
-        self.step(Input::Control(Control::Grant(room)));
+    fn grant(&mut self, grant: OutboxReservation) {
+        self.step(Input::Control(Control::Grant(grant)));
     }
 }
 
 #[test]
-fn read_waits_for_its_room_and_delays_only_its_own_outbox() {
-    let (mut server, _) = server_without_spare_room();
+fn read_waits_for_its_reservation_and_delays_only_its_own_outbox() {
+    let (mut server, _) = server_without_spare_memory();
     server.send(1, 1, list());
     server.send(1, 2, create("/later", CreateMode::Persistent));
     server.send(2, 3, create("/large/other", CreateMode::Persistent));
     server.sync_all();
     assert_eq!((server.take_replies(), server.replica.watches.count()), ([(3, None)].into(), 0));
-    let claim = server.take_claim();
-    assert!(claim.demand == Demand::Reads && claim.bytes > 35_000, "{claim:?}");
+    let request = server.take_request();
+    assert!(request.demand == Demand::Reads && request.bytes > 35_000, "{request:?}");
     assert!(!server.replica.workload().has_work());
 
-    server.grant(claim);
-    assert_eq!(server.take_claim(), OutboxRoom { bytes: 0, ..claim });
+    server.grant(request);
+    assert_eq!(server.take_request(), OutboxReservation { bytes: 0, ..request });
     server.flush();
     server.sync_all();
     assert_eq!((server.take_replies(), server.replica.watches.count()), ([(1, None), (2, None)].into(), 1));
 }
 
 #[test]
-fn spare_room_is_used_up_and_waiting_reads_keep_their_deadline() {
-    let (mut server, _) = server_without_spare_room();
-    server.step(Input::Control(Control::SpareRoom(50_000)));
+fn spare_memory_is_used_up_and_waiting_reads_keep_their_deadline() {
+    let (mut server, _) = server_without_spare_memory();
+    server.step(Input::Control(Control::SpareBytes(50_000)));
     server.send(1, 1, list());
     server.request(2, 2, Request { deadline_ms: server.now.monotonic_ms + 500, ..request(list()) });
     assert_eq!(server.take_replies(), [(1, None)]);
@@ -66,11 +66,11 @@ fn spare_room_is_used_up_and_waiting_reads_keep_their_deadline() {
 
 #[test]
 fn tree_comes_to_its_end_in_small_steps() {
-    let (mut server, _) = server_without_spare_room();
+    let (mut server, _) = server_without_spare_memory();
     server.send(1, 1, stream("/large"));
     let mut znodes = 0;
-    while let claim @ OutboxRoom { bytes: limits::STEP_BYTES, .. } = server.take_claim() {
-        server.grant(claim);
+    while let request @ OutboxReservation { bytes: limits::STEP_BYTES, .. } = server.take_request() {
+        server.grant(request);
         let step = server.take_deliveries();
         assert!(step.iter().map(own_delivery_bytes).sum::<usize>() < limits::STEP_BYTES + 1_000);
         znodes += if let Delivery::Tree { nodes, .. } = &step[0] { nodes.len() } else { 0 };
@@ -79,16 +79,16 @@ fn tree_comes_to_its_end_in_small_steps() {
 }
 
 #[test]
-fn large_past_txn_waits_for_all_its_room() {
-    let (mut server, zxid) = server_without_spare_room();
+fn large_past_txn_waits_for_all_its_memory() {
+    let (mut server, zxid) = server_without_spare_memory();
     let start = Some(quorate_types::Resume { zxid, index: u32::MAX });
     let watch = StreamWatch { start, scope: WatchScope::Recursive, ..stream_watch(7, "/large") };
     server.send(1, 1, LocalOp::Watch(WatchOp::Create(watch)));
     server.take_deliveries();
-    let step = server.take_claim();
+    let step = server.take_request();
     server.grant(step);
     assert_eq!(server.take_deliveries(), []);
-    let whole = server.take_claim();
+    let whole = server.take_request();
     server.grant(whole);
     let deliveries = server.take_deliveries();
     assert!(matches!(&deliveries[0], Delivery::Watch { item: WatchItem::Events(events), .. } if events.len() == 1_000));

@@ -1,6 +1,6 @@
-//! How a history gets the id of its founding, and which servers are foreign. A leader here chooses its own server id.
+//! How a history gets its incarnation id, and which servers are foreign. A leader here chooses its own server id.
 
-use quorate_types::{Epoch, Features, FoundingId, Role};
+use quorate_types::{Epoch, Features, IncarnationId, Role};
 use quorate_zab::{
     ConnectionId, Halt, Input, Lineage, Message, Notification, Origin, Output, PeerOutput, Provenance, VotingStatus,
 };
@@ -11,11 +11,11 @@ use super::*;
 /// The ids at the end of the logs of the running servers.
 fn ids(world: &World) -> Vec<Option<u64>> {
     let running = world.servers.values().filter_map(|server| server.zab.as_ref());
-    running.map(|zab| Some(zab.history().configs()?.founding_id()?.0)).collect()
+    running.map(|zab| Some(zab.history().configs()?.incarnation_id()?.0)).collect()
 }
 
 fn founded_as(id: Option<u64>) -> Box<Provenance> {
-    let lineage = Lineage { founding_id: id.map(FoundingId), ..Lineage::default() };
+    let lineage = Lineage { incarnation_id: id.map(IncarnationId), ..Lineage::default() };
     Box::new(Provenance { lineage, ..Provenance::default() })
 }
 
@@ -36,7 +36,7 @@ fn stopped_without_id(losers: &[ServerId]) -> World {
     crash(&mut world, &[ONE, TWO, THREE]);
     for id in losers {
         let configs = &mut world.server(*id).disk.snapshots[0].configs;
-        configs.truncate(configs.len() - size_of::<FoundingId>());
+        configs.truncate(configs.len() - size_of::<IncarnationId>());
     }
     world
 }
@@ -162,7 +162,7 @@ fn halts_among(world: &World, id: ServerId, others: &[ServerId]) -> bool {
         zab.step(now_ms, Input::LinkUp(from), &mut out);
         zab.step(now_ms, Input::Notified { from, notification }, &mut out);
     }
-    out.iter().any(|output| matches!(output, Output::Halt(Halt::OtherFounding)))
+    out.iter().any(|output| matches!(output, Output::Halt(Halt::OtherIncarnation)))
 }
 
 #[test]
