@@ -20,6 +20,7 @@ declare -A remedies=(
     [go]="install Go 1.21 or newer from https://go.dev/dl"
     [namespaces]="sudo apt-get install iproute2, and allow user namespaces or run the tests as root"
     [helm]="install micromamba, or helm, kustomize and shellcheck"
+    [mdbook]="install micromamba, or mdbook and lychee"
     [rustup]="install rustup from https://rustup.rs"
     [containers]="install micromamba, and run the tests as root on a machine that can run containers"
 )
@@ -61,6 +62,7 @@ probe() {
         apt) apt-cache show prometheus ;;
         namespaces) unshare -mn ip link add type veth || unshare --map-root-user -mn ip link add type veth ;;
         helm) type micromamba || type helm kustomize shellcheck ;;
+        mdbook) type micromamba || type mdbook lychee ;;
         containers) type micromamba && packaging/tests/isolate true ;;
     esac > /dev/null 2>&1
 }
@@ -121,6 +123,7 @@ install_tools() {
     provide kerberos "shell kazoo apt" tests/processes/compat/kerberos/build "$tmp/kerberos"
     provide proxies "python apt" tests/clients/proxy download
     provide chart-tools "python helm" packaging/install-tools helm:kubernetes-helm kustomize shellcheck
+    provide site-tools "python mdbook" packaging/site/build --install
     provide prometheus apt install_prometheus
     declare -p missing > "$1"
 }

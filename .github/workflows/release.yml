@@ -31,6 +31,12 @@ jobs:
         with: &packages
           name: packages
           path: target/packages
+      - run: packaging/site/build
+      - uses: actions/upload-pages-artifact@v4
+        with:
+          path: target/site
+          # The tests of a release take hours, and its owner may approve the publication later still.
+          retention-days: 30
 
   long:
     needs: build
@@ -102,3 +108,17 @@ jobs:
           PLACE: ${{ matrix.place }}
           TOKEN: ${{ contains(fromJSON('["github", "go", "ghcr"]'), matrix.place) && github.token || secrets.TOKEN }}
           SIGNING_KEY: ${{ secrets.SIGNING_KEY }}
+
+  publish-site:
+    if: vars.PUBLISH_SITE == 'true'
+    needs: publish
+    runs-on: ubuntu-24.04
+    environment:
+      name: github-pages
+      url: ${{ steps.deploy.outputs.page_url }}
+    permissions:
+      pages: write
+      id-token: write
+    steps:
+      - id: deploy
+        uses: actions/deploy-pages@v4
