@@ -11,7 +11,7 @@ import { repository } from "./harness/repository.mjs";
 
 const here = import.meta.dirname;
 const copy = join(here, "console");
-const ownTests = readdirSync(here).filter((name) => /^(console-|keycloak)/.test(name));
+const ownTests = readdirSync(here).filter((name) => /^(console-|keycloak|site)/.test(name));
 
 function run(program, ...args) {
   execFileSync(join(here, "node_modules/.bin", program), args, { cwd: here, stdio: ["ignore", "inherit", "inherit"] });
