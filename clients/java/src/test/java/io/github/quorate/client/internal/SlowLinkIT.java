@@ -149,6 +149,13 @@ class SlowLinkIT {
     assertEquals(1, proxy.connections.get());
   }
 
+  /** Returns once the reply is arriving. A cold JVM can need the whole stall timeout for that. */
+  private CompletableFuture<String> beginDownload(Calls calls) throws Exception {
+    CompletableFuture<String> download = TestCalls.create(calls);
+    CompletableFuture.anyOf(download, proxy.downloading).get();
+    return download;
+  }
+
   /** Asserts that a wait for the server outlasts a download, and ends in the silence after it. */
   private void assertEndsAfter(CompletableFuture<String> download, CompletableFuture<?> end)
       throws Exception {
@@ -162,7 +169,7 @@ class SlowLinkIT {
   void keepAliveWaitsBehindATransfer() throws Exception {
     var sessions = new FakeSessions(SessionState.SESSION_STATE_ALIVE);
     sessions.isSilent = true;
-    CompletableFuture<String> download = TestCalls.create(start(sessions, new LargeReplies()));
+    CompletableFuture<String> download = beginDownload(start(sessions, new LargeReplies()));
     var change = new CompletableFuture<ConnectionState>();
     Duration timeout = STALL_TIMEOUT.multipliedBy(3);
     var session = SessionCredential.getDefaultInstance();
@@ -177,7 +184,7 @@ class SlowLinkIT {
   @Test
   void watchWaitsBehindATransfer() throws Exception {
     var watches = new SilentWatches();
-    CompletableFuture<String> download = TestCalls.create(start(watches, new LargeReplies()));
+    CompletableFuture<String> download = beginDownload(start(watches, new LargeReplies()));
     WatchStream watch =
         WatchStream.open(transport, WatchCreate.getDefaultInstance(), new IdleListener());
     assertEndsAfter(download, watches.end);
@@ -187,7 +194,7 @@ class SlowLinkIT {
   @Test
   void pollOfALeaderWaitsBehindATransfer() throws Exception {
     Calls calls = start(new QuietElections(), new LargeReplies());
-    CompletableFuture<String> download = TestCalls.create(calls);
+    CompletableFuture<String> download = beginDownload(calls);
     var poll = new LongPoll<ObserveResponse>(STALL_TIMEOUT, state -> false);
     assertEndsAfter(
         download,
@@ -197,7 +204,7 @@ class SlowLinkIT {
 
   @Test
   void consumerStaysCurrentBehindATransfer() throws Exception {
-    CompletableFuture<String> download = TestCalls.create(start(new LargeReplies()));
+    CompletableFuture<String> download = beginDownload(start(new LargeReplies()));
     var upkeep = new Upkeep(transport, "a watch");
     var stale = new CompletableFuture<Void>();
     upkeep.confirm();

@@ -5,18 +5,26 @@ import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.LongConsumer;
 
 /** A link of at most 100 kB/s in each direction. Its sockets buffer what has not passed yet. */
 final class ThrottlingProxy implements AutoCloseable {
   private static final int CHUNK_BYTES = 2_000;
   private static final long PAUSE_MILLIS = 20;
 
+  /** More than any handshake has, and enough for the client to see that the transfer is slow. */
+  private static final int DOWNLOAD_BYTES = 20_000;
+
   final AtomicInteger connections = new AtomicInteger();
+
+  /** Completes once a large message from the server is arriving at the client. */
+  final CompletableFuture<Void> downloading = new CompletableFuture<>();
 
   /** Bytes from the server after which the first connection passes nothing more to the client. */
   final AtomicLong bytesUntilHang = new AtomicLong(Long.MAX_VALUE);
@@ -41,15 +49,22 @@ final class ThrottlingProxy implements AutoCloseable {
       sockets.add(server);
       boolean isFirst = connections.incrementAndGet() == 1;
       AtomicLong allowed = isFirst ? bytesUntilHang : new AtomicLong(Long.MAX_VALUE);
-      threads.submit(() -> pass(client, server, new AtomicLong(Long.MAX_VALUE)));
-      threads.submit(() -> pass(server, client, allowed));
+      threads.submit(() -> pass(client, server, new AtomicLong(Long.MAX_VALUE), total -> {}));
+      threads.submit(() -> pass(server, client, allowed, this::onDownloaded));
     }
   }
 
-  private static Void pass(Socket from, Socket to, AtomicLong allowedBytes)
+  private void onDownloaded(long totalBytes) {
+    if (totalBytes >= DOWNLOAD_BYTES) {
+      downloading.complete(null);
+    }
+  }
+
+  private static Void pass(Socket from, Socket to, AtomicLong allowedBytes, LongConsumer onPassed)
       throws IOException, InterruptedException {
     to.setTcpNoDelay(true);
     var chunk = new byte[CHUNK_BYTES];
+    long totalBytes = 0;
     while (true) {
       int length = from.getInputStream().read(chunk);
       if (length < 0) {
@@ -60,6 +75,8 @@ final class ThrottlingProxy implements AutoCloseable {
         return null;
       }
       to.getOutputStream().write(chunk, 0, length);
+      totalBytes += length;
+      onPassed.accept(totalBytes);
       Thread.sleep(PAUSE_MILLIS);
     }
   }
