@@ -171,6 +171,9 @@ fn write_of_former_owner(world: &mut World, [leader, former, next]: [Id; 3]) {
 }
 
 /// A znode becomes readable while its watcher moves to another server. No event would tell the watcher of the znode.
+///
+/// A connection looks at each change of an ACL once, when the first of its watches catches up. So the watcher has a
+/// second watch, which resumes later, and which only the check at its own start can end.
 fn access_gained_during_move(world: &mut World, [leader, former, next]: [Id; 3]) {
     let permit = |world: &mut World, perms| {
         let acl = vec![AclEntry { perms, scheme: "world".into(), id: "anyone".into() }];
@@ -179,11 +182,14 @@ fn access_gained_during_move(world: &mut World, [leader, former, next]: [Id; 3])
     };
     expect_success(call(world, leader, create()));
     permit(world, Perms::ADMIN);
-    let watch = &mut WatchChecker::new(1, "/".to_owned());
-    watch_for_a_while(world, former, watch);
+    let mut watches = [1, 2].map(|id| WatchChecker::new(id, "/".to_owned()));
+    watch_for_a_while(world, former, &mut watches);
     permit(world, Perms::ALL);
-    watch_for_a_while(world, next, watch);
-    assert_eq!((watch.resumed, watch.compacted), (1, 1), "WatchAccess: a watch resumes although it has gained access");
+    watch_for_a_while(world, next, &mut watches);
+    for watch in watches {
+        assert_eq!(watch.resumed, 1, "the watch has not begun at the former server");
+        assert_eq!(watch.compacted, 1, "WatchAccess: a watch resumes although it has gained access");
+    }
 }
 
 /// A follower loses its leader, which has already proposed a forwarded write. The follower reports an unknown outcome,
@@ -198,17 +204,22 @@ fn write_outlives_leader(world: &mut World, [leader, follower, _]: [Id; 3]) {
     assert!(is_applied, "the write has not reached the leader");
 }
 
-fn watch_for_a_while(world: &mut World, server: Id, watch: &mut WatchChecker) {
+/// Starts or resumes the watches on one new connection, one after the other.
+fn watch_for_a_while(world: &mut World, server: Id, watches: &mut [WatchChecker]) {
     let mut client = Client::new(world, server, Order::Fifo, None);
     expect_success(client.call(world, LocalOp::Sync));
-    client.send(world, LocalOp::Watch(watch.begin()));
-    world.advance_by(100_000);
-    for delivery in world.receive(server, client.connection.outbox, usize::MAX).expect("the connection stays") {
-        if let Delivery::Watch { item, .. } = delivery {
-            watch.receive(&item);
+    for watch in watches {
+        client.send(world, LocalOp::Watch(watch.begin()));
+        world.advance_by(100_000);
+        for delivery in world.receive(server, client.connection.outbox, usize::MAX).expect("the connection stays") {
+            if let Delivery::Watch { watches: receivers, item } = delivery
+                && receivers.contains(&watch.id)
+            {
+                watch.receive(&item);
+            }
         }
+        watch.on_disconnect();
     }
-    watch.on_disconnect();
 }
 
 /// The failure of a seed, if it fails.
