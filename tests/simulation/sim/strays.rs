@@ -73,9 +73,15 @@ impl World {
         self.may_lose_data(id) && self.ids().into_iter().all(has_history)
     }
 
+    /// An amnesiac server announces no incarnation, so it may also join a stray server that leads itself.
+    fn may_lead_itself(&self, id: Id) -> bool {
+        let is_complete = |other: Id| self.servers[other.0].completeness == Completeness::Complete;
+        self.ids().into_iter().filter(|other| *other != id).all(is_complete)
+    }
+
     /// The operator does not look whether the other servers serve, are down, or are cut off.
     pub(crate) fn run_recover_if_allowed(&mut self, id: Id) {
-        if self.may_become_stray(id) && self.servers[id.0].flipped.is_none() {
+        if self.may_become_stray(id) && self.may_lead_itself(id) && self.servers[id.0].flipped.is_none() {
             self.count_fault(id, "recovered");
             self.crash_and_restart(id);
             self.run_recover(id);
@@ -86,7 +92,7 @@ impl World {
         if self.may_become_stray(id) {
             self.count_fault(id, "stray disk");
             self.crash_and_restart(id);
-            let was_single = id == Id(0) && self.rngs.faults.coin();
+            let was_single = id == Id(0) && self.rngs.faults.coin() && self.may_lead_itself(id);
             self.give_stray_disk(id, was_single);
         }
     }
