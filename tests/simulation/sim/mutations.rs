@@ -87,6 +87,7 @@ const PROGRESS_MUTATIONS: &[(&str, &str)] = &[
     ("never-borrows", "a leader whose log is behind steps down, even if no other server reaches a quorum"),
     ("patience-without-price", "false alarms make a server wait for seconds, even on a local network"),
     ("rejoining-keeps-leader", "learners that connect again and again keep a leader whose records never arrive"),
+    ("stale-vote-deposes", "a new leader steps down for a vote that has crossed its announcement"),
     ("stands-without-quorum", "a server that reaches no quorum keeps the votes of those that it reaches"),
 ];
 

@@ -18,6 +18,12 @@ const SEEDS: u64 = 100;
 /// Time within which writes resume on a local network.
 const RESUME_MS: u64 = 3_000;
 
+/// Between distant servers, it may also take this many times the way from one to another.
+const RESUME_TRIPS: u64 = 20;
+
+/// Number of times that the leader fails in one run. Only a few elections in a hundred have an unlucky timing.
+const FAILOVERS: usize = 10;
+
 /// Time for which a leader then has to stay.
 const STABLE_US: u64 = 5_000_000;
 
@@ -39,10 +45,13 @@ impl World {
         if number_from_env("QUORATE_PROGRESS_SEED").is_some() {
             world = world.with_printed_trace();
         }
-        let has_formed = |world: &mut World| world.servers.iter().all(|server| server.led_by.0 != 0);
-        assert!(world.advance_until(10_000, has_formed), "Progress: no ensemble forms: {:#?}", world.states());
+        assert!(world.advance_until(10_000, World::has_formed), "Progress: no ensemble forms: {:#?}", world.states());
         world.advance_by(1_000_000);
         world
+    }
+
+    fn has_formed(&mut self) -> bool {
+        self.servers.iter().all(|server| server.led_by.0 != 0)
     }
 
     /// Checks that a client which tries all servers gets a new write acknowledged within `ms`.
@@ -152,6 +161,22 @@ fn slow_links(seed: u64, rng: &mut Rng) -> World {
     world
 }
 
+/// The leader of distant servers fails again and again. The notifications of each election cross on their way, so a
+/// server often acts on a vote that its sender has already changed.
+fn distant_failovers(seed: u64, rng: &mut Rng) -> World {
+    let distance_ms = [20, 75, 200][rng.below(3) as usize];
+    let voters = [3, 3, 5][rng.below(3) as usize];
+    let mut world = World::serving(seed, voters, |swarm| swarm.network.distance_us = 1000 * distance_ms);
+    for _ in 0..FAILOVERS {
+        let leader = world.leader().expect("the ensemble has a leader");
+        world.crash(leader);
+        world.expect_write(RESUME_MS + RESUME_TRIPS * distance_ms);
+        world.start(leader);
+        assert!(world.advance_until(10_000, World::has_formed), "Progress: {leader:?} does not join again");
+    }
+    world
+}
+
 /// The whole network stands still again and again. Only the first times cause an election.
 fn standstills(seed: u64, rng: &mut Rng) -> World {
     let mut world = World::serving(seed, 3, |_| ());
@@ -224,6 +249,7 @@ fn run(seed: u64) -> World {
         3 => silence_after_stalls,
         4 if seed % 20 == 4 => silent_quorum,
         4 => thin_leader,
+        5 => distant_failovers,
         _ => partial_partition,
     };
     let mut world = condition(seed, &mut Rng::new(!seed.rotate_left(8)));

@@ -162,14 +162,21 @@ impl Leader {
         needs_quorum && !local.configs.is_quorum(|server| self.may_join(server, local))
     }
 
-    /// Whether `server` counts and is connected, or may still connect: it is reachable, and its last notification does
-    /// not vote for another leader.
+    /// Whether `server` counts and is connected, or may still connect: it is reachable, and has not chosen another
+    /// leader.
+    ///
+    /// The vote of a server that still looks is no such choice. It may have crossed our announcement, which makes the
+    /// server follow us. If we stepped down for that vote, the server would look again when it hears of it, and two
+    /// distant servers could go on like that for good. An older release keeps its vote despite our announcement.
     pub(super) fn may_join(&self, server: ServerId, local: &Local) -> bool {
-        let wants_other = |notification: &Notification| match notification.role {
-            Role::Looking | Role::Following | Role::Leading => {
-                notification.vote.is_some_and(|vote| vote.leader != local.me())
-            }
-            Role::Observing => false,
+        let wants_other = |notification: &Notification| {
+            let is_older_release = notification.may_vote.is_none();
+            let has_chosen = match notification.role {
+                Role::Following | Role::Leading => true,
+                Role::Looking => is_older_release,
+                Role::Observing => false,
+            };
+            has_chosen && notification.vote.is_some_and(|vote| vote.leader != local.me())
         };
         server == local.me()
             || self.intact_learner(server).is_some()

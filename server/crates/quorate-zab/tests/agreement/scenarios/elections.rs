@@ -148,6 +148,16 @@ fn leader_that_loses_its_votes_steps_down_at_once() {
 }
 
 #[test]
+fn leader_waits_for_a_voter_until_that_follows_another_one() {
+    let role_after = |role| {
+        let changed = Notification { role, may_vote: Some(true), ..vote_for(THREE) };
+        server_2_with_notifications(&[(ONE, vote_for(TWO)), (ONE, changed)]).role()
+    };
+    assert_eq!(role_after(Role::Looking), Role::Leading, "server 1 has not heard yet that server 2 leads");
+    assert_eq!(role_after(Role::Following), Role::Looking);
+}
+
+#[test]
 fn election_does_not_wait_for_unreachable_server() {
     let mut server = server_2_with_notifications(&[]);
     let mut out = Vec::new();
