@@ -167,7 +167,8 @@ impl Leader {
     ///
     /// The vote of a server that still looks is no such choice. It may have crossed our announcement, which makes the
     /// server follow us. If we stepped down for that vote, the server would look again when it hears of it, and two
-    /// distant servers could go on like that for good. An older release keeps its vote despite our announcement.
+    /// distant servers could go on like that for good. The vote of an older release does count, because such a server
+    /// keeps it unless it sees our quorum.
     pub(super) fn may_join(&self, server: ServerId, local: &Local) -> bool {
         let wants_other = |notification: &Notification| {
             let is_older_release = notification.may_vote.is_none();
