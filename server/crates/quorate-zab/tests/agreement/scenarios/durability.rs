@@ -155,9 +155,9 @@ fn recovering_server_elects_no_leader_that_lacks_acknowledged_txns() {
     assert!(world.run_until(190, |world| world.zab(THREE).unwrap().commit() == last), "servers 1 and 3 have the txns");
     crash(&mut world, &[ONE]);
     world.wipe(ONE);
+    let joined = event_count(&world, "following");
     world.start(ONE);
-    let follows = |world: &World| world.zab(ONE).unwrap().phase() == Phase::Broadcast;
-    assert!(world.run_until(100, follows));
+    assert!(world.run_until(100, |world| event_count(world, "following") > joined), "server 1 follows again");
     assert!(world.server(ONE).disk.last().zxid < last, "server 1 still lacks the last txn");
     world.run(3);
     crash(&mut world, &[THREE]);
