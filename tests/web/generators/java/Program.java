@@ -50,9 +50,10 @@ public final class Program {
     equal(List.of(read.getEncoding(), read.getData()), List.of(Encoding.BASE64, "/wA="));
 
     var paths = List.of("/app/text");
-    var start = watch.watch(paths, null, null, true, null, null, null, null, null, null, null, null, null).getNext();
+    var start = watch.watch(paths, null, null, true, null, null, null, null, null, null, null, null, null, null);
     equal(put(znodes, "app/text", new ZnodeData().data("blue"), "return=representation").getData(), "blue");
-    var poll = watch.watch(paths, null, null, null, true, start, null, null, null, null, null, null, null);
+    var from = start.getNext();
+    var poll = watch.watch(paths, null, null, null, true, null, from, null, null, null, null, null, null, null);
     equal(poll.getEvents().get(0).getEvent().getData(), "blue");
   }
 
@@ -60,7 +61,7 @@ public final class Program {
     znodes.headZnode("app/text", null, null, null, null, null, null);
     equal(znodes.getStat("app", null, null, null, null, null).getStat().getNumChildren(), 2L);
     equal(znodes.listChildren("app", null, null, "stat,data", null, null, null, null).getChildren().size(), 2);
-    equal(znodes.getTree("app", null, null, "data,acl", null, null, null, null, null).getZnodes().size(), 3);
+    equal(znodes.getTree("app", null, null, "data,acl", null, null, null, null, null, null).getZnodes().size(), 3);
     equal(znodes.search("blue", "app", null, null, null, null, null, null, null).getZnodes().size(), 1);
     equal(znodes.getSize("app/text", null, null, null, null, null).getZnodes(), 1L);
     equal(znodes.listChanges("app/text", null, null, null, null, null, null, null).getChanges().size(), 2);
