@@ -32,7 +32,7 @@ info:
   license:
     name: Apache-2.0
     identifier: Apache-2.0
-  version: 0.1.6
+  version: 0.1.7
 servers:
 - url: http://localhost:7180
   description: A server on this machine
@@ -8317,7 +8317,7 @@ components:
         version:
           type: string
           description: The version of that server.
-          example: 0.1.6
+          example: 0.1.7
         watches:
           type: integer
           format: int64
@@ -8721,7 +8721,7 @@ components:
         version:
           type: string
           description: Release of the gateway.
-          example: 0.1.6
+          example: 0.1.7
     History:
       type: object
       description: A page of the changes of a znode.
@@ -10105,7 +10105,7 @@ components:
         version:
           type: string
           description: The version of the server.
-          example: 0.1.6
+          example: 0.1.7
         watches:
           type: integer
           format: int64

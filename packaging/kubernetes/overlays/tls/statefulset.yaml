@@ -44,7 +44,7 @@ spec:
       terminationGracePeriodSeconds: 300
       containers:
       - name: quorate
-        image: quorate:0.1.6
+        image: quorate:0.1.7
         resources:
           limits:
             memory: 1Gi
