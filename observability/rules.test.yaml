@@ -243,6 +243,7 @@ tests:
       - { series: 'quorate_failed_joins{job="quorate", instance="b"}', values: "0x60 3+3x20" }
       - { series: 'quorate_damaged_files_total{job="quorate", instance="b"}', values: "0x70 1x10" }
       - { series: 'quorate_replies_total{job="quorate", instance="b", result="INTERNAL"}', values: "0x70 1x10" }
+      - { series: 'quorate_panics_total{job="quorate", instance="b"}', values: "0x70 1x10" }
       - { series: 'quorate_replies_total{job="quorate", instance="b", result="NO_NODE"}', values: "0+100x80" }
       - { series: 'quorate_gateway_connections_refused_total{job="quorate", instance="b"}', values: "0+1x80" }
       - { series: 'quorate_watches_lagged_total{job="quorate", instance="b"}', values: "0+30x80" }
@@ -280,6 +281,7 @@ tests:
           - { labels: '{alertname="QuorateElections"}', value: 1 }
           - { labels: '{alertname="QuorateInternalErrors"}', value: 1 }
           - { labels: '{alertname="QuorateMemoryLimit"}', value: 1 }
+          - { labels: '{alertname="QuoratePanics"}', value: 1 }
           - { labels: '{alertname="QuorateReadersTooSlow"}', value: 1 }
           - { labels: '{alertname="QuorateSlowCommits"}', value: 1 }
           - { labels: '{alertname="QuorateSlowDisk"}', value: 1 }

@@ -353,6 +353,16 @@ groups:
           action: "Report the errors in the server's log output as bugs, with the output of `quorate version`."
           runbook_url: https://github.com/quorate/quorate/blob/main/docs/reference/errors.md
 
+      - alert: QuoratePanics
+        expr: increase(quorate_panics_total[10m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "requests to {{ $labels.instance }} have failed with a panic"
+          action: >-
+            The process goes on serving. Search its log for `panicked at`, and report that line as a bug, with the output
+            of `quorate version`.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/trouble.md#a-panic
+
       - alert: QuorateConnectionsRefused
         expr: |
           increase(quorate_connections_refused_total[10m]) > 0

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use quorate_net::flow::Flow;
+use quorate_net::panics::Contained;
 use quorate_net::subscribers::Subscribers;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
@@ -99,7 +100,7 @@ pub struct Config {
     /// Spawns the task of a connection.
     pub placement: Placement,
     /// Spawns the task of an HTTP/2 stream. A program that has other work on the same thread can limit the time of
-    /// these tasks. Default: `tokio::spawn`.
+    /// these tasks. It has to [contain](quorate_net::panics) their panics. Default: a plain task of Tokio.
     pub spawn: fn(BoxFuture<'static, ()>),
     /// The gateway's metrics.
     pub metrics: Metrics,
@@ -145,7 +146,7 @@ impl Default for Config {
             drain_timeout: Duration::from_secs(10),
             grpc_port: None,
             placement: Placement::default(),
-            spawn: |task| drop(tokio::spawn(task)),
+            spawn: |task| drop(tokio::spawn(Contained::new(task))),
             metrics: Metrics::default(),
             exposition: None,
             shutdown: CancellationToken::new(),

@@ -14,6 +14,7 @@ mod origin_check;
 mod unread_body;
 
 use std::convert::Infallible;
+use std::pin::pin;
 use std::sync::Arc;
 use std::task::{self, Poll};
 use std::time::Instant;
@@ -33,6 +34,7 @@ use quorate_client::{Header, Reason, Span, TraceContext};
 use quorate_json::Hex;
 use quorate_net::connections::connection::Connection;
 use quorate_net::flow::UNMETERED_BYTES;
+use quorate_net::panics::{Contained, Panicked, fail_point};
 use tokio::sync::OwnedSemaphorePermit;
 use tower::{Layer, Service};
 
@@ -105,6 +107,7 @@ where
 
     fn call(&mut self, request: Request) -> Self::Future {
         let mut in_flight = InFlightRequest::start(&self.gateway, &request);
+        fail_point("/panic-in-middleware", request.uri().path());
         let (mut parts, body) = request.into_parts();
         if let Some(span) = &in_flight.span {
             // The route's spans become children of this span, not of the caller's.
@@ -121,9 +124,10 @@ where
                     in_flight.uri = Uri::try_from(parts.uri.path()).unwrap_or_default();
                 }
                 // There is no time limit here: the pool watches the body, and calls to the servers have their own.
-                let response = self.routes.call(Request::from_parts(parts, body));
+                let routing = self.routes.call(Request::from_parts(parts, body));
                 Box::pin(async move {
-                    let mut response = response.await?;
+                    let routed = Contained::new(pin!(routing)).await;
+                    let mut response = routed.unwrap_or_else(|panicked| Ok(in_flight.failure_after(panicked)))?;
                     if is_timeout(&response) {
                         // Boxed, so that this rare call does not enlarge the future of every request.
                         response = Box::pin(in_flight.explain_timeout(response)).await;
@@ -281,6 +285,11 @@ impl InFlightRequest {
             self.tenant = parts.headers.get(header::TENANT).cloned();
         }
         Ok(Admission::ToRoute(Some(Permits { _request: request_permit, _caller: caller_permit })))
+    }
+
+    /// The route may have panicked after its write was applied.
+    fn failure_after(&self, panicked: Panicked) -> Response {
+        Problem::new(Reason::Internal, panicked.to_string()).with_maybe_applied(!self.method.is_safe()).into_response()
     }
 
     /// Replaces a timeout by its cause if the server is not ready, for lack of a quorum for example, so that the caller

@@ -11,9 +11,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use parking_lot::Mutex;
 use quorate_net::flow::{Account, Direction, Flow, Reservation, TenantName};
 use quorate_net::memory::{Category, Charge, PROCESS};
+use quorate_sync::Mutex;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// In the pool, the messages from the servers count as a tenant of their own. The pool is fair among tenants, so these

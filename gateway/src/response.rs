@@ -15,9 +15,9 @@ use std::task::{Context, Poll};
 use axum::body::Body;
 use axum::response::Response;
 use futures_util::{Stream, StreamExt as _};
-use parking_lot::Mutex;
 use quorate_client::{Error, Reason};
 use quorate_net::flow::UNMETERED_BYTES;
+use quorate_sync::Mutex;
 
 pub(crate) use self::message::{DOCUMENT_BYTES, Message, Values};
 pub(crate) use self::read_values::{Admission, Admitted, ReadValues};

@@ -17,6 +17,7 @@ use quorate_gateway::{Exposition, Handshake, Origins, Placement, Routers};
 use quorate_net::connections::descriptors::Descriptors;
 use quorate_net::connections::{listener, time_shared};
 use quorate_net::flow::DEAD_AFTER;
+use quorate_net::panics::PanicCount;
 use quorate_net::threads::ApiThreads;
 use quorate_net::tls::{Acceptor, FileStatuses};
 use quorate_runtime::telemetry::process_metrics;
@@ -245,6 +246,7 @@ fn exposition(config: &quorate_gateway::Config, threads: &ApiThreads, tls: Optio
     registry.register_collector(Box::new(certificates));
     registry.register_collector(Box::new(threads.clone()));
     registry.register_collector(Box::new(config.flow.clone()));
+    registry.register_collector(Box::new(PanicCount));
     Exposition::new(move || {
         let mut metrics = process_metrics();
         ready(text::encode(&mut metrics, &registry).map(|()| metrics))

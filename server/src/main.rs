@@ -44,6 +44,7 @@ const EXIT_CONFIG: u8 = 78;
 const THREADS_WAIT_MAX: Duration = Duration::from_secs(2);
 
 fn main() -> ExitCode {
+    quorate_net::panics::install_hook();
     quorate_runtime::telemetry::set_commit(env!("COMMIT"));
     let arguments: Vec<_> = std::env::args_os().collect();
     let (command, client) = match parse_arguments(arguments.iter().cloned()) {

@@ -13,5 +13,6 @@ mod json_routes;
 mod large_znodes;
 mod load_balancers;
 pub(crate) mod locks;
+mod panics;
 mod search_and_history;
 mod streams;

@@ -13,6 +13,7 @@ use serde_json::Value;
 const IMPORTS: &[(&str, &str)] = &[
     // Used by the server and by clients.
     ("proto", ""),
+    ("sync", ""),
     ("text", ""),
     // The server, from the bottom up.
     ("types", ""),
@@ -23,19 +24,19 @@ const IMPORTS: &[(&str, &str)] = &[
     ("storage", "types"),
     ("replica", "types zab tree"),
     ("flow", "types"),
-    ("net", "flow types text"),
-    ("auth", "net types tree storage kerberos text"),
-    ("peers", "net types zab storage replica proto"),
-    ("runtime", "net auth peers types zab tree storage replica proto"),
-    ("grpc", "runtime net auth types tree storage replica proto"),
-    ("takeover", "runtime net auth peers types jute tree replica"),
-    ("zookeeper", "takeover runtime net auth peers types jute tree storage replica proto"),
+    ("net", "flow types sync text"),
+    ("auth", "net types tree storage kerberos sync text"),
+    ("peers", "net types zab storage replica proto sync"),
+    ("runtime", "net auth peers types zab tree storage replica proto sync"),
+    ("grpc", "runtime net auth types tree storage replica proto sync"),
+    ("takeover", "runtime net auth peers types jute tree replica sync"),
+    ("zookeeper", "takeover runtime net auth peers types jute tree storage replica proto sync"),
     ("server", "grpc zookeeper takeover runtime net auth peers types jute zab storage replica proto text"),
     // Clients, which know nothing of the server. The gateway has a port like those of a server.
-    ("client", "proto text"),
+    ("client", "proto sync text"),
     ("json", "client"),
     ("cli", "client json text"),
-    ("gateway", "client json text net"),
+    ("gateway", "client json sync text net"),
     (
         "quorate",
         "server grpc zookeeper takeover runtime net auth peers types jute zab tree storage replica client cli gateway text",

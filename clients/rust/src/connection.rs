@@ -26,9 +26,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use quorate_proto::rpc::transport::{HealthCheck, Transport};
 use quorate_proto::v1;
+use quorate_sync::Mutex;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 use tonic::transport::Channel;

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
+use quorate_sync::Mutex;
 use tonic::codegen::http::HeaderValue;
 
 use self::token::Token;

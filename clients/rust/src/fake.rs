@@ -13,8 +13,8 @@ use std::io;
 use std::sync::Arc;
 
 use futures_util::stream;
-use parking_lot::Mutex;
 use quorate_proto::v1;
+use quorate_sync::Mutex;
 use tokio::io::{DuplexStream, copy_bidirectional, duplex};
 use tokio::sync::Notify;
 use tonic::Request;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::{Duration, SystemTime};
 
-use parking_lot::Mutex;
+use quorate_sync::Mutex;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 

@@ -10,8 +10,8 @@ use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use quorate_client::Client;
+use quorate_sync::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{self, Instant};
 use tokio_util::task::AbortOnDropHandle;
@@ -63,11 +63,11 @@ impl CallerClients {
     /// are too many clients already, the result is a client for only this request, which opens no Channels.
     pub(crate) fn get(&self, authorization: Option<Authorization<'_>>, tenant: Option<&str>) -> (Client, CallerTenant) {
         let key = key(authorization, tenant);
-        let mut by_key = self.by_key.lock();
-        if let Some(known) = by_key.get_mut(&*key) {
+        if let Some(known) = self.by_key.lock().get_mut(&*key) {
             known.used_at = Instant::now();
             return (known.client.clone(), known.tenant.clone());
         }
+        // The credentials are parsed without the lock, under which a panic would abort the process.
         let client = match authorization {
             Some(authorization) => authorization.client(&self.base),
             None => self.base.with_own_channels(),
@@ -89,12 +89,11 @@ impl CallerClients {
         let Some(permit) = permit.filter(|_| self.permits.available_permits() >= reserved) else {
             return (client.unary(), tenant);
         };
-        let kept =
-            CallerClient { client: client.clone(), tenant: tenant.clone(), used_at: Instant::now(), _permit: permit };
-        by_key.insert(key.into(), kept);
-        drop(by_key);
+        let new = CallerClient { client, tenant, used_at: Instant::now(), _permit: permit };
         self.sweeper.get_or_init(|| AbortOnDropHandle::new(tokio::spawn(sweep(Arc::clone(&self.by_key)))));
-        (client, tenant)
+        let mut by_key = self.by_key.lock();
+        let kept = by_key.entry(key.into()).or_insert(new);
+        (kept.client.clone(), kept.tenant.clone())
     }
 
     /// Drops the client for a caller that the servers have refused, so that refused callers do not use up the limit.

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 
-use parking_lot::Mutex;
+use quorate_sync::Mutex;
 
 /// Number of requests in progress, by the hash of their caller. Callers with the same hash would share their permits,
 /// so the hash has a random key.

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use futures_util::FutureExt as _;
 use http::request::Parts;
-use parking_lot::Mutex;
 use quorate_client::Reason;
+use quorate_sync::Mutex;
 
 use super::Permits;
 use crate::gateway::Gateway;

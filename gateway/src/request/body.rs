@@ -11,6 +11,7 @@ use http_body_util::BodyExt;
 use quorate_client::Reason;
 use quorate_net::flow::Direction::Inbound;
 use quorate_net::flow::{Account, Reservation, UNMETERED_BYTES};
+use quorate_net::panics::fail_point;
 use serde::de::DeserializeOwned;
 use tokio::time;
 use tokio_util::sync::CancellationToken;
@@ -52,7 +53,9 @@ pub(crate) async fn read(gateway: &Gateway, headers: &HeaderMap, body: Body) -> 
         Ok(Ok(false)) | Err(_) => Box::pin(upload.read_with_account(gateway)).await?,
     };
     upload.whole.shrink_to_fit();
-    Ok(ReceivedBody { bytes: if upload.whole.is_empty() { upload.first } else { upload.whole.into() }, permit })
+    let bytes = if upload.whole.is_empty() { upload.first } else { upload.whole.into() };
+    fail_point("panic-in-route", &bytes);
+    Ok(ReceivedBody { bytes, permit })
 }
 
 /// Parses a JSON body. `content` names what the body describes, for error messages.

@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::FutureExt as _;
-use parking_lot::Mutex;
 use quorate_net::flow::Direction::Outbound;
 use quorate_net::flow::Reservation;
 use quorate_net::memory::NoMemory;
+use quorate_sync::Mutex;
 
 use crate::gateway::Gateway;
 

@@ -10,7 +10,6 @@ use std::task::{Context, Poll, Waker, ready};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use http_body::{Body, Frame, SizeHint};
-use parking_lot::Mutex;
 use quorate_client::Error;
 use quorate_net::connections::connection::Connection;
 use quorate_net::flow::Direction::Outbound;
@@ -31,7 +30,11 @@ const UNTRACKED_BYTES_MAX: usize = 1024;
 const OPERATION_BYTES: usize = 512;
 
 /// `None` once the pool has closed the body.
-type Shared = Mutex<Option<Sending>>;
+///
+/// Responses are encoded under this lock, so a panic here must not abort the process. It need not: the state belongs to
+/// one response, which ends with the panic, and the pool only ever drops it.
+#[expect(clippy::disallowed_types, reason = "the state is not used after a panic")]
+type Shared = parking_lot::Mutex<Option<Sending>>;
 
 pub(crate) struct ResponseBody(Arc<Shared>);
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use axum::Router;
 use futures_util::future::BoxFuture;
+use quorate_net::panics::Contained;
 use thread_local::ThreadLocal;
 use tokio::net::TcpStream;
 
@@ -23,7 +24,7 @@ impl Placement {
 
 impl Default for Placement {
     fn default() -> Placement {
-        Placement::new(|stream, serve| drop(tokio::spawn(serve(stream))))
+        Placement::new(|stream, serve| drop(tokio::spawn(Contained::new(serve(stream)))))
     }
 }
 

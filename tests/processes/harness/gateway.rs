@@ -21,11 +21,21 @@ impl Gateway {
     /// If it does not start.
     #[must_use]
     pub fn start(servers: &[&str], arguments: &[&str]) -> Gateway {
+        Gateway::start_with(servers, arguments, &[])
+    }
+
+    /// As [`Gateway::start`], with further environment variables.
+    ///
+    /// # Panics
+    /// If it does not start.
+    #[must_use]
+    pub fn start_with(servers: &[&str], arguments: &[&str], environment: &[(&str, &str)]) -> Gateway {
         let mut command = quorate_command();
         command
             .args(["gateway", "--server", &servers.join(","), "--http", &free_address().to_string()])
             .args(["--print-addresses", "json"])
-            .args(arguments);
+            .args(arguments)
+            .envs(environment.iter().copied());
         let home = WorkingDir::new();
         let (child, addresses) = home.start(&mut command);
         let address = addresses["http"].as_str().expect("an HTTP address").to_owned();
@@ -47,6 +57,11 @@ impl Gateway {
     #[must_use]
     pub fn rest(&self) -> RestClient {
         RestClient::new(&self.address)
+    }
+
+    /// For tests whose subject is a panic: returns the lines of the log that show a bug, and excuses them.
+    pub fn take_bugs(&mut self) -> Vec<String> {
+        self.home.take_bugs()
     }
 
     /// Kills the process with SIGKILL, and waits for its end.

@@ -213,6 +213,11 @@ impl Server {
         self.home.log()
     }
 
+    /// For tests whose subject is a panic: returns the lines of the log that show a bug, and excuses them.
+    pub fn take_bugs(&mut self) -> Vec<String> {
+        self.home.take_bugs()
+    }
+
     /// Waits until the log contains a text.
     pub async fn wait_for_log(&self, text: &str) {
         wait::until(&format!("{text:?} in the log"), async || self.log().contains(text)).await;

@@ -5,7 +5,7 @@
 
 use std::sync::{Arc, Weak};
 
-use parking_lot::Mutex;
+use quorate_sync::Mutex;
 
 use crate::connection::ConnectionManager;
 

@@ -7,8 +7,8 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, TryFutureExt as _};
 use hyper_util::rt::TokioIo;
-use parking_lot::Mutex;
 use quorate_proto::rpc::transport::Transport;
+use quorate_sync::Mutex;
 use tokio::time::Instant;
 use tonic::transport::{Channel, Endpoint};
 

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use quorate_proto::v1;
+use quorate_sync::Mutex;
 use tokio::time::Instant;
 
 use crate::{Header, Timeline, ZxidBound};

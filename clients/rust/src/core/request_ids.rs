@@ -5,8 +5,8 @@ use std::sync::{Arc, OnceLock};
 use std::task::Waker;
 
 use bytes::Bytes;
-use parking_lot::Mutex;
 use quorate_proto::v1;
+use quorate_sync::Mutex;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::RequestId;

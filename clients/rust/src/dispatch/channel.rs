@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, Waker};
 
-use parking_lot::Mutex;
+use quorate_sync::Mutex;
 use tokio::task::AbortHandle;
 
 pub(crate) use self::shared::{Attachment, StallTimeout};

@@ -8,8 +8,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::{Stream, stream};
-use parking_lot::Mutex;
 use quorate_proto::v1;
+use quorate_sync::Mutex;
 use v1::snapshot_response::Part;
 
 use super::rpc::{Reply, Rpc, RpcOperation};

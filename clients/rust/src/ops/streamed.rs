@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use futures_util::stream;
-use parking_lot::Mutex;
 use quorate_proto::rpc::{RequestMessage, ResponseMessage};
 use quorate_proto::v1;
+use quorate_sync::Mutex;
 
 use crate::connection::Connection;
 use crate::connection::authorized_transport::AuthorizedTransport;

@@ -13,7 +13,7 @@ use std::task::{Context, Poll};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use http_body::Frame;
-use parking_lot::Mutex;
+use quorate_sync::Mutex;
 use tokio::sync::watch;
 use tonic::Status;
 use tonic::body::Body;

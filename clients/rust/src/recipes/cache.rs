@@ -8,7 +8,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use parking_lot::RwLock;
+use quorate_sync::RwLock;
 use tokio::sync::watch;
 
 use super::changes::next_event;

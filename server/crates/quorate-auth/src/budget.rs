@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use parking_lot::Mutex;
+use quorate_sync::Mutex;
 
 /// Maximum number of unknown tokens in an interval, from one client.
 const TOKENS_MAX: u32 = 100;

@@ -11,7 +11,7 @@ use std::task::Context;
 use std::time::Duration;
 
 use futures_util::task::AtomicWaker;
-use parking_lot::Mutex;
+use quorate_sync::Mutex;
 use tokio::sync::Notify;
 use tokio::time;
 

@@ -11,7 +11,6 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use http::{HeaderMap, HeaderName};
-use parking_lot::Mutex;
 use quorate_auth::{
     Authenticator, Digests, HeaderError, HeldToken, Rights, RuleListener, TokenError, VerificationBudget,
     VerifiedToken, basic_credentials, bearer_token, requested_tenant, set_scopes,
@@ -21,6 +20,7 @@ use quorate_runtime::admission;
 use quorate_runtime::handles::Handles;
 use quorate_runtime::telemetry::metrics::Metrics;
 use quorate_runtime::telemetry::metrics::callers::Proof;
+use quorate_sync::Mutex;
 use quorate_types::{Caller, Code, Error, Identity, Origin, TenantName};
 use tonic::Status;
 

@@ -49,8 +49,8 @@ fn parse(value: &HeaderValue) -> Result<Duration, Refusal> {
     }
 }
 
-/// Returns the effect of repeating a call whose deadline has passed.
-fn idempotency_of(method: Method) -> Idempotency {
+/// Returns the effect of repeating a call that has ended without an answer.
+pub(super) fn idempotency_of(method: Method) -> Idempotency {
     use quorate_proto::rpc::{
         ClusterMethod as Cluster, LockMethod as Lock, MonitorMethod as Monitor, SessionMethod as Session,
         TakeoverMethod as Takeover, TenantMethod as Tenant, WatchMethod as Watch, ZnodeMethod as Znode,

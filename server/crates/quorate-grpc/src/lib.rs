@@ -9,6 +9,7 @@
 //!       parts ── encodes a message around its large values
 //! local_transport ─ the calls of this process's gateway, with typed messages
 //!   route ────── both kinds of calls: method -> handler
+//!     contained_call ─ a panic of a handler ends only its call
 //!     credentials ─ who makes a call, and what the caller may request
 //!     incoming_call ─ how a handler takes its requests, and returns its responses
 //!       link ─── over the network with an account in the pool, or to the gateway of this process
@@ -34,6 +35,7 @@ mod channel;
 mod cluster;
 mod codec;
 mod config;
+mod contained_call;
 mod convert;
 mod credentials;
 mod deadline;

@@ -30,7 +30,7 @@ use super::options::Call;
 use super::reflection::Reflection;
 use super::responses::Answer;
 use super::snapshot::SnapshotFiles;
-use super::{Config, cluster, lock, monitor, session, takeover, tenant, tenant_view, watch, znode};
+use super::{Config, cluster, contained_call, lock, monitor, session, takeover, tenant, tenant_view, watch, znode};
 
 /// The answer, or a call that may wait for long, and keeps nothing of its way here.
 type Dispatched<'a> = Either<Ready<Answer>, BoxFuture<'a, Answer>>;
@@ -56,7 +56,8 @@ pub(super) struct Router {
 }
 
 impl Router {
-    /// Starts a call. The replica gets its `timeout`, but the caller of this function has to enforce it.
+    /// Starts a call. The replica gets its `timeout`, but the caller of this function has to enforce it. A panic
+    /// of the handler ends the call with `INTERNAL`.
     ///
     /// This is not `async`, because each level of async functions keeps, and copies, its arguments once more.
     pub(super) fn start(
@@ -67,7 +68,8 @@ impl Router {
         inbound: Inbound,
     ) -> impl Future<Output = Answer> + Unpin {
         let deadline_ms = timeout.map_or(u64::MAX, |timeout| self.handles.inbox.deadline_ms(timeout));
-        Box::pin(self.dispatch(method, metadata, deadline_ms, inbound)).flatten()
+        let answering = Box::pin(self.dispatch(method, metadata, deadline_ms, inbound)).flatten();
+        contained_call::contain_call(method, answering)
     }
 
     /// The future of every call is as large as the largest of the handlers' futures, and is copied to the heap. So the

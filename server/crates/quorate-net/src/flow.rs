@@ -21,9 +21,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::Waker;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 pub use quorate_flow::{Direction, EvictionCause, STALL_MS, UNMETERED_BYTES, WAIT_MS_MAX};
 use quorate_flow::{Pool, ReservationId};
+use quorate_sync::Mutex;
 pub use quorate_types::{SHARED_VALUE_BYTES, TenantName};
 
 use self::account::Peer;

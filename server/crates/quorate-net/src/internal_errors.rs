@@ -3,6 +3,7 @@
 //!
 //! A malformed message of a client or of another server is no such fault: it gets an error that names its cause.
 
+use std::backtrace::Backtrace;
 use std::panic::Location;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -19,7 +20,12 @@ pub fn unexpected_reply() -> Error {
     Error::new(Code::Internal, format!("internal error: {cause}")).with_maybe_applied(true)
 }
 
-/// The number of internal errors since the start of the process.
+pub(crate) fn log_panic(cause: &str, backtrace: Option<&Backtrace>) {
+    let backtrace = backtrace.map(tracing::field::display);
+    tracing::error!(cause, backtrace, "internal error; please report it as a bug");
+}
+
+/// The number of [unexpected replies](unexpected_reply) since the start of the process.
 pub fn count() -> u64 {
     COUNT.load(Ordering::Relaxed)
 }

@@ -9,6 +9,7 @@
 //! | [`threads`] | the threads over which connections are spread |
 //! | [`tls`] | certificates, which are reloaded when their files change, and handshakes |
 //! | [`address`] | `HOST:PORT` |
+//! | [`panics`] | keeps a panic that one client causes from ending the process |
 //! | [`internal_errors`] | logs and counts the bugs that clients get to see |
 //! | [`log_rate_limiter`] | keeps clients from flooding the log |
 #![cfg_attr(test, allow(clippy::unwrap_used))]
@@ -19,6 +20,7 @@ pub mod flow;
 pub mod internal_errors;
 pub mod log_rate_limiter;
 pub mod memory;
+pub mod panics;
 pub mod subscribers;
 pub mod threads;
 pub mod tls;

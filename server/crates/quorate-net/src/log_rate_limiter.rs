@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use parking_lot::Mutex;
+use quorate_sync::Mutex;
 
 /// Interval in which a message is logged once.
 const INTERVAL: Duration = Duration::from_secs(30);

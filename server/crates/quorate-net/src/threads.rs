@@ -23,6 +23,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
 
 use crate::connections::time_shared;
+use crate::panics::Contained;
 
 /// Maximum number of API threads. Far fewer can keep the replica's thread busy.
 pub const THREADS_MAX: usize = 64;
@@ -121,14 +122,14 @@ impl ApiThreads {
         }
     }
 
-    /// Serves a connection on the thread that has the fewest.
+    /// Serves a connection on the thread that has the fewest. A panic ends only this connection.
     pub fn spawn_connection(&self, stream: TcpStream, serve: ServeOnce) {
         let Some(thread) = self.choose() else { return time_shared::spawn(serve(stream)) };
         // A socket wakes the runtime with which it is registered.
         let (stream, counted) = (stream.into_std(), thread.connections.token());
         thread.runtime.spawn(async move {
             match stream.and_then(TcpStream::from_std) {
-                Ok(stream) => time_shared::TimeShared::new(serve(stream)).await,
+                Ok(stream) => _ = time_shared::TimeShared::new(Contained::new(serve(stream))).await,
                 Err(error) => tracing::debug!(%error, "connection setup failed"),
             }
             drop(counted);

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use quorate_net::panics::fail_point;
 use quorate_proto::peer::v1;
 use quorate_types::{ClusterId, Features, ServerId};
 use thiserror::Error;
@@ -44,6 +45,7 @@ impl CallKind {
     }
 
     pub(super) fn of_path(path: &str) -> Option<CallKind> {
+        fail_point("/panic-in-peer", path);
         CallKind::ALL.into_iter().find(|kind| kind.path() == path)
     }
 }

@@ -9,7 +9,7 @@ use std::net::{SocketAddr, ToSocketAddrs};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use parking_lot::Mutex;
+use quorate_sync::Mutex;
 use tokio::sync::{Notify, watch};
 
 use super::limits::ADDRESSES_MAX;

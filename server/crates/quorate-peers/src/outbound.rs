@@ -6,7 +6,7 @@
 
 use std::task::{Context, Waker};
 
-use parking_lot::Mutex;
+use quorate_sync::Mutex;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {

@@ -5,10 +5,10 @@
 
 use std::sync::Arc;
 
-use parking_lot::Mutex;
 use quorate_net::address::port_of;
 use quorate_net::connections::listener_set::ListenerSet;
 use quorate_proto::peer::v1::MemberAddress;
+use quorate_sync::Mutex;
 
 /// One API of this server.
 struct Api {

@@ -6,7 +6,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use parking_lot::Mutex;
+use quorate_sync::Mutex;
 use quorate_types::ServerId;
 use quorate_zab::Input;
 use tokio::time::Instant;

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 
-use parking_lot::Mutex;
 use quorate_proto::peer::v1;
+use quorate_sync::Mutex;
 use quorate_types::{Features, ServerId, Zxid};
 use quorate_zab::{ConnectionId, Input, Message, Origin};
 use tokio_util::sync::CancellationToken;

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use parking_lot::Mutex;
 use quorate_net::log_rate_limiter::LogRateLimiter;
 use quorate_storage::{RealDisk, SnapshotDir};
+use quorate_sync::Mutex;
 use quorate_types::{Features, ServerId};
 use quorate_zab::ConnectionId;
 use tokio::runtime::Handle;

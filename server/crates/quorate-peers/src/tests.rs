@@ -14,10 +14,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use prost::Message as _;
 use quorate_proto::peer::v1::MemberAddress;
 use quorate_storage::{Options, RealDisk, Salt, Snapshots, Storage};
+use quorate_sync::Mutex;
 use quorate_types::{ClusterId, Epoch, Features, Role, ServerId, Zxid};
 use quorate_zab::{
     ConnectionId, Digest, Input, Member, MemberRole, Members, Message, Notification, Origin, PeerOutput,

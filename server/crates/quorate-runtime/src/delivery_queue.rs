@@ -9,12 +9,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, Waker};
 
-use parking_lot::{Mutex, MutexGuard};
 use quorate_net::connections::connection::Connection;
 use quorate_net::flow::Direction::Outbound;
 use quorate_net::flow::{Account, Backlog, EvictionCause, Flow, Reservation, UNMETERED_BYTES};
 use quorate_replica::outbox::{OutboxLimits, Popped};
 use quorate_replica::{Delivery, Outbox};
+use quorate_sync::{Mutex, MutexGuard};
 use quorate_types::{Code, Error, OutboxId, TenantName, WatchId};
 
 use crate::inbox::Batch;

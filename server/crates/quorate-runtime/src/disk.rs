@@ -14,10 +14,10 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use parking_lot::{Condvar, Mutex};
 use quorate_peers::ReceivePermit;
 use quorate_replica::{DiskInput, DiskOp, Effects, SnapshotOp, SpaceLevel};
 use quorate_storage::{LogError, RealDisk, SnapshotError, SnapshotInfo};
+use quorate_sync::{Condvar, Mutex};
 use quorate_types::LogHints;
 
 use crate::durable::{Confirmation, LogDone, LogWork, NextConfirmation, SnapshotWork};
@@ -448,9 +448,9 @@ impl<T> DiskQueue<T> {
             match wait {
                 Some(Duration::ZERO) => {}
                 Some(wait) => {
-                    self.filled.wait_for(&mut state, wait);
+                    self.filled.wait_for(state.for_condvar(), wait);
                 }
-                None => self.filled.wait_while(&mut state, |state| state.items.is_empty() && !state.closed),
+                None => self.filled.wait_while(state.for_condvar(), |state| state.items.is_empty() && !state.closed),
             }
         }
         std::mem::swap(&mut state.items, into);
@@ -465,7 +465,7 @@ impl<T> DiskQueue<T> {
     pub(crate) fn pause(&self, pause: Duration) {
         let deadline = std::time::Instant::now() + pause;
         let mut state = self.state.lock();
-        while !state.closed && !self.filled.wait_until(&mut state, deadline).timed_out() {}
+        while !state.closed && !self.filled.wait_until(state.for_condvar(), deadline).timed_out() {}
     }
 }
 

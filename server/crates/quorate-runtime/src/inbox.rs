@@ -22,12 +22,12 @@ use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 
 use futures_util::future::BoxFuture;
-use parking_lot::Mutex;
 use quorate_net::flow::Flow;
 use quorate_net::threads;
 use quorate_peers::{Received, Sink};
 use quorate_replica::outbox::OutboxLimits;
 use quorate_replica::{Delivery, DiskInput, Order};
+use quorate_sync::Mutex;
 use quorate_types::{Caller, Code, Error, LocalOp, Op, OutboxId, Request, ServerId, Tag, TenantName, Zxid};
 use quorate_zab::ConnectionId;
 

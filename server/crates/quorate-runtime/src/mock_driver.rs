@@ -3,10 +3,10 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use parking_lot::Mutex;
 use quorate_net::flow::Flow;
 use quorate_replica::Delivery;
 use quorate_replica::outbox::OutboxLimits;
+use quorate_sync::Mutex;
 use quorate_tree::Tenants;
 use quorate_types::{ClusterId, Epoch, Response, Role, ServerId, Tag, Zxid};
 

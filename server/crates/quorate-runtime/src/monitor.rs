@@ -13,7 +13,6 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use prost::Message;
 use quorate_peers::limits::FILLER_BYTES_MAX;
 use quorate_peers::{Peers, Queries, Unanswered};
@@ -21,6 +20,7 @@ use quorate_proto::peer::v1::query_request::Question;
 use quorate_proto::peer::v1::{FiguresQuestion, LoadQuestion};
 use quorate_proto::v1::{self, AbsenceReason};
 use quorate_replica::Replica;
+use quorate_sync::Mutex;
 use quorate_types::{Caller, TenantName};
 use tokio::sync::{Semaphore, oneshot};
 

@@ -5,8 +5,8 @@
 
 use std::task::{Context, Poll, Waker};
 
-use parking_lot::Mutex;
 use quorate_net::threads::THREADS_MAX;
+use quorate_sync::Mutex;
 use quorate_types::{Code, Error, Response, Tag, Zxid};
 use slotmap::{DefaultKey, Key, KeyData, SlotMap};
 

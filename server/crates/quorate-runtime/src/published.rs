@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use crossbeam_utils::atomic::AtomicCell;
-use parking_lot::RwLock;
 use quorate_proto::v1::ConnectionFailure;
 use quorate_replica::Replica;
+use quorate_sync::RwLock;
 use quorate_tree::Tenants;
 use quorate_types::{ClusterId, Epoch, Role, ServerId, Timeline, Zxid};
 use tokio::sync::watch;

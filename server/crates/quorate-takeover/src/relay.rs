@@ -8,10 +8,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::BytesMut;
-use parking_lot::Mutex;
 use prometheus_client::metrics::gauge::Gauge;
 use quorate_jute::{ConnectResponse, frame};
 use quorate_net::log_rate_limiter::LogRateLimiter;
+use quorate_sync::Mutex;
 use quorate_types::takeover::{Findings, RelayReport, Relays};
 use quorate_types::{ServerId, SessionId};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};

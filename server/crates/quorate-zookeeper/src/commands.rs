@@ -2,6 +2,7 @@
 //! four-letter words, and more, as JSON.
 
 use http::StatusCode;
+use quorate_net::panics::Panicked;
 use quorate_types::Error;
 use serde::Serialize;
 
@@ -86,16 +87,23 @@ impl Api {
         let Some(reports) = reports else {
             return run_without_status(name).unwrap_or_else(|| respond_error(requested, NOT_SERVING));
         };
+        self.run_with_status(name, reports).await.unwrap_or_else(|panicked| CommandResponse {
+            status: StatusCode::INTERNAL_SERVER_ERROR,
+            ..respond_error(name, &panicked.to_string())
+        })
+    }
+
+    async fn run_with_status(&self, name: &'static str, reports: Reports<'_>) -> Result<CommandResponse, Panicked> {
         let large = &self.state().large_reports;
-        match *name {
+        Ok(match name {
             "configuration" => try_respond(name, reports.configuration().await),
             "connection_stat_reset" => {
                 reports.reset_connections();
                 respond(name, SmallReport::default())
             }
-            "connections" => large.run(async { reports.connections() }, |report| respond(name, report)).await,
+            "connections" => large.run(async { reports.connections() }, move |report| respond(name, report)).await?,
             "dirs" => respond(name, reports.directories()),
-            "dump" => large.run(reports.sessions(), |report| try_respond(name, report)).await,
+            "dump" => large.run(reports.sessions(), move |report| try_respond(name, report)).await?,
             "hash" => respond(name, reports.digests()),
             "is_read_only" => {
                 respond(name, SmallReport { read_only: Some(reports.is_read_only()), ..SmallReport::default() })
@@ -111,16 +119,18 @@ impl Api {
                 reports.reset();
                 respond(name, SmallReport::default())
             }
-            "stats" => large.run(async { reports.stats() }, |report| respond(name, report)).await,
+            "stats" => large.run(async { reports.stats() }, move |report| respond(name, report)).await?,
             "voting_view" => try_respond(name, reports.voting_view().await),
             "watch_summary" => try_respond(name, reports.watch_counts().await),
-            "watches" => large.run(reports.watches(), |watches| try_respond(name, watches.map(Watches::from))).await,
+            "watches" => {
+                large.run(reports.watches(), move |watches| try_respond(name, watches.map(Watches::from))).await?
+            }
             "watches_by_path" => {
-                large.run(reports.watches(), |watches| try_respond(name, watches.map(WatchesByPath::from))).await
+                large.run(reports.watches(), move |watches| try_respond(name, watches.map(WatchesByPath::from))).await?
             }
             "zabstate" => respond(name, reports.zab_state()),
-            _ => run_without_status(name).unwrap_or_else(|| respond_error(requested, NOT_SERVING)),
-        }
+            _ => run_without_status(name).unwrap_or_else(|| respond_error(name, NOT_SERVING)),
+        })
     }
 }
 

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, HashMap};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use parking_lot::Mutex;
 use quorate_runtime::telemetry::summary::Distribution;
+use quorate_sync::Mutex;
 use quorate_types::SessionId;
 
 use super::connection_stats::{ConnectionStats, LastReply};

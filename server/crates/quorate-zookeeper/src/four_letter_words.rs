@@ -33,13 +33,13 @@ pub(super) async fn run(word: [u8; 4], api: &ApiState) -> Option<String> {
     let large = &api.large_reports;
     Some(match word {
         "conf" => format_report(reports.configuration().await),
-        "cons" => large.run(async { Ok(reports.connections()) }, format_report).await,
+        "cons" => large.run(async { Ok(reports.connections()) }, format_report).await.ok()?,
         "crst" => {
             reports.reset_connections();
             "Connection stats reset.\n".to_owned()
         }
         "dirs" => reports.directories().to_string(),
-        "dump" => large.run(reports.sessions(), format_report).await,
+        "dump" => large.run(reports.sessions(), format_report).await.ok()?,
         "hash" => reports.digests().to_string(),
         "isro" => if reports.is_read_only() { "ro" } else { "rw" }.to_owned(),
         "mntr" => format_report(reports.monitor().await),
@@ -49,9 +49,9 @@ pub(super) async fn run(word: [u8; 4], api: &ApiState) -> Option<String> {
         }
         "srvr" if !may_read_cluster => reports.server().summary(),
         "srvr" => reports.server().to_string(),
-        "stat" => large.run(async { Ok(reports.stats()) }, format_report).await,
-        "wchc" => large.run(reports.watches(), |watches| format_report(watches.map(Watches::from))).await,
-        "wchp" => large.run(reports.watches(), |watches| format_report(watches.map(WatchesByPath::from))).await,
+        "stat" => large.run(async { Ok(reports.stats()) }, format_report).await.ok()?,
+        "wchc" => large.run(reports.watches(), |watches| format_report(watches.map(Watches::from))).await.ok()?,
+        "wchp" => large.run(reports.watches(), |watches| format_report(watches.map(WatchesByPath::from))).await.ok()?,
         "wchs" => format_report(reports.watch_counts().await),
         _ => run_without_status(word),
     })

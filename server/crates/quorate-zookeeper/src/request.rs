@@ -2,6 +2,7 @@
 
 use bytes::{Bytes, BytesMut};
 use quorate_jute::{Acl, Create, OpCode, OpResult, Request, Response, Text, request::SetWatches};
+use quorate_net::panics::fail_point;
 use quorate_types::limits::{HIGHEST_DATA_BYTES, HIGHEST_MESSAGE_BYTES, TTL_MS_MAX};
 use quorate_types::{
     AclEntry, Code, CreateMode, LocalOp, MultiRead, Op, Path, Precondition, PreviousWatches, ReadOp, Update,
@@ -194,6 +195,7 @@ fn acl_entries(acl: Option<&[Acl<'_>]>, rules: Rules) -> Result<Vec<AclEntry>, L
 
 /// Returns `data` as a slice of `received`, or an error if the data is too long.
 fn data_within_limit(data: Option<&[u8]>, received: &Bytes) -> Result<Option<Bytes>, LocalReply> {
+    fail_point("panic-in-request", data.unwrap_or_default());
     match data {
         Some(data) if data.len() > HIGHEST_DATA_BYTES => Err(Code::TooLarge.into()),
         Some([]) => Ok(Some(Bytes::new())),

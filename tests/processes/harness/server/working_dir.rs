@@ -22,20 +22,33 @@ static BUG: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// A temporary directory with the log and the standard output of a process.
-pub(crate) struct WorkingDir(TempDir);
+pub(crate) struct WorkingDir {
+    dir: TempDir,
+    /// Number of lines at the beginning of the log whose bugs the test has [taken](WorkingDir::take_bugs).
+    excused_lines: usize,
+}
 
 impl WorkingDir {
     pub(crate) fn new() -> WorkingDir {
-        WorkingDir(tempfile::Builder::new().prefix("quorate-test-").tempdir().expect("a temporary directory"))
+        let dir = tempfile::Builder::new().prefix("quorate-test-").tempdir().expect("a temporary directory");
+        WorkingDir { dir, excused_lines: 0 }
     }
 
     pub(crate) fn path(&self) -> &Path {
-        self.0.path()
+        self.dir.path()
     }
 
     /// The log so far.
     pub(crate) fn log(&self) -> String {
         fs::read_to_string(self.path().join("log")).unwrap_or_default()
+    }
+
+    /// Returns the lines that show a bug, since the last call. They no longer fail the test.
+    pub(crate) fn take_bugs(&mut self) -> Vec<String> {
+        let log = self.log();
+        let new_lines = log.lines().skip(self.excused_lines);
+        self.excused_lines = log.lines().count();
+        new_lines.filter(|line| BUG.is_match(line)).map(str::to_owned).collect()
     }
 
     /// Starts a program that prints its addresses as JSON. Returns the process and the addresses.
@@ -79,7 +92,8 @@ impl WorkingDir {
         }
         let log = self.log();
         // The message of a panic is in the line after its place.
-        let from_bug: Vec<&str> = log.lines().skip_while(|line| !BUG.is_match(line)).take(2).collect();
+        let from_bug: Vec<&str> =
+            log.lines().skip(self.excused_lines).skip_while(|line| !BUG.is_match(line)).take(2).collect();
         assert!(from_bug.is_empty(), "{process} has shown a bug:\n{}", from_bug.join("\n"));
         // Subdirectories are not searched, because the data directory stores the secrets of sessions.
         for entry in fs::read_dir(self.path()).expect("the directory exists") {

@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Waker;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use quorate_proto::v1;
+use quorate_sync::Mutex;
 use tokio::sync::{Notify, watch};
 
 use super::state::{Deferred, State};

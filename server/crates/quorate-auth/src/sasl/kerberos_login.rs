@@ -4,8 +4,8 @@
 
 use std::time::{Duration, Instant, SystemTime};
 
-use parking_lot::Mutex;
 use quorate_kerberos::{Credentials, Error};
+use quorate_sync::Mutex;
 
 use super::jaas::LoginModule;
 

@@ -1,6 +1,7 @@
 //! `Ticket`: a valid ticket of Kerberos, whose client has yet to finish the exchange.
 
 use quorate_kerberos::{Acceptor, default_realm};
+use quorate_net::panics::contain;
 use tokio::sync::Semaphore;
 
 use super::{SaslError, Step};
@@ -35,7 +36,8 @@ impl Ticket {
             let user = names.name(acceptor.client(), default_realm().as_deref())?;
             Ok((Box::new(Ticket { acceptor, user }), reply))
         };
-        let verified = tokio::task::spawn_blocking(verify).await.unwrap_or_else(|error| Err(error.to_string()));
+        let contained = || contain(verify).unwrap_or_else(|panicked| Err(panicked.to_string()));
+        let verified = tokio::task::spawn_blocking(contained).await.unwrap_or_else(|error| Err(error.to_string()));
         verified.map_err(SaslError::Kerberos)
     }
 

@@ -6,8 +6,8 @@ use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::task::Poll;
 
-use parking_lot::Mutex;
 use quorate_net::tls::rotating::FileList;
+use quorate_sync::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use quorate_storage::replace_record;
+use quorate_sync::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 

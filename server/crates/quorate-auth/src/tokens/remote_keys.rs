@@ -7,8 +7,8 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::{Mutex, RwLock};
 use quorate_net::tls::file_status::{FileStatus, Problem};
+use quorate_sync::{Mutex, RwLock};
 use tokio::time::Instant;
 
 use super::fetch_schedule::{FetchSchedule, Fetched, INTERVAL, RETRY_INTERVAL};

@@ -3,6 +3,7 @@
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jsonwebtoken::Algorithm;
+use quorate_net::panics::fail_point;
 use serde_json::Value;
 
 use super::claims::{now, numeric_date};
@@ -30,6 +31,7 @@ pub(crate) struct UnverifiedToken {
 impl UnverifiedToken {
     /// Decodes a token. Errors never contain a part of it.
     pub(crate) fn parse(token: &str) -> Result<UnverifiedToken, String> {
+        fail_point("panic-in-token", token);
         if token.len() > BYTES_MAX {
             return Err(format!("it has {} bytes; the maximum is {BYTES_MAX}", token.len()));
         }

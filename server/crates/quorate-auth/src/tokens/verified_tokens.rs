@@ -5,7 +5,7 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use parking_lot::RwLock;
+use quorate_sync::RwLock;
 use ring::digest;
 
 use super::key_set::KeySet;

@@ -1,6 +1,7 @@
 //! Converts replies of the replica to response messages.
 
 use quorate_net::internal_errors::unexpected_reply;
+use quorate_net::panics::fail_point;
 use quorate_proto::v1;
 use quorate_types::{Child, Op, Reply, Response, SessionSecret, Update, WriteOp};
 
@@ -86,6 +87,7 @@ pub(crate) mod response {
 
     pub(crate) fn create(reply: Reply, _: &ReplyContext, header: Header) -> Option<v1::CreateResponse> {
         let Reply::Created { path, stat } = reply else { return None };
+        fail_point("/panic-in-reply", &path);
         Some(v1::CreateResponse { header, path, stat: Some(wire_stat(&stat)) })
     }
 

@@ -1,6 +1,7 @@
 //! Converts requests that change the tree.
 
 use bytes::Bytes;
+use quorate_net::panics::fail_point;
 use quorate_proto::v1;
 use quorate_types::limits::{DELETE_TREE_MAX, HIGHEST_DATA_BYTES, TTL_MS_MAX};
 use quorate_types::{Code, CreateMode, Path, Precondition, Update, WriteOp, Zxid};
@@ -167,6 +168,7 @@ fn check_op(request: v1::CheckRequest) -> Result<WriteOp, Refusal> {
 /// Rejects data above the highest limit that can be configured, so that it does not occupy the inbox. The leader
 /// applies the configured limit.
 fn checked_data(data: Option<Bytes>) -> Result<Option<Bytes>, Refusal> {
+    fail_point("panic-in-request", data.as_deref().unwrap_or_default());
     match &data {
         Some(bytes) if bytes.len() > HIGHEST_DATA_BYTES => {
             let detail = format!("{} bytes, more than the maximum of {HIGHEST_DATA_BYTES}", bytes.len());

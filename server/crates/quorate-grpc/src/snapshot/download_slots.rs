@@ -7,7 +7,7 @@
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use parking_lot::Mutex;
+use quorate_sync::Mutex;
 use quorate_types::{Code, Error};
 use tokio::time::Instant;
 

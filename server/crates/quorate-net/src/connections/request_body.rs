@@ -4,6 +4,9 @@
 //! complete response. From a client it means that the rest of the request will not come. Node.js sends it for
 //! `stream.destroy()`, and Envoy when its own client has vanished. hyper checks everything else: the declared length,
 //! the last chunk of HTTP/1, other resets, and the end of the connection.
+//!
+//! Each use of the body is [contained](crate::panics) by itself. A panic in h2 poisons the lock of its connection, and
+//! from then on each use of a body panics, even its drop. During an unwinding, that would abort the process.
 
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -12,8 +15,11 @@ use bytes::Bytes;
 use hyper::body::{Body, Frame, Incoming, SizeHint};
 use hyper::{Request, Version};
 
+use crate::panics::{Panicked, contain};
+
 pub struct RequestBody {
-    body: Incoming,
+    /// `None` after a panic.
+    body: Option<Incoming>,
     is_http2: bool,
 }
 
@@ -23,13 +29,19 @@ pub enum BodyError {
     Reset,
     #[error(transparent)]
     Http(#[from] hyper::Error),
+    #[error(transparent)]
+    Panicked(#[from] Panicked),
 }
 
 impl RequestBody {
     /// Returns the request with a body whose end is checked.
     pub fn wrap(request: Request<Incoming>) -> Request<RequestBody> {
         let is_http2 = request.version() == Version::HTTP_2;
-        request.map(|body| RequestBody { body, is_http2 })
+        request.map(|body| RequestBody { body: Some(body), is_http2 })
+    }
+
+    fn discard(&mut self) {
+        let _ = contain(|| self.body = None);
     }
 }
 
@@ -38,19 +50,27 @@ impl Body for RequestBody {
     type Error = BodyError;
 
     fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, BodyError>>> {
-        Poll::Ready(match ready!(Pin::new(&mut self.body).poll_frame(cx)) {
+        let body = self.body.as_mut().ok_or(Panicked)?;
+        let polled = contain(|| Pin::new(body).poll_frame(cx)).inspect_err(|_| self.discard())?;
+        Poll::Ready(match ready!(polled) {
             Some(frame) => Some(frame.map_err(BodyError::Http)),
             // With HTTP/2, `is_end_stream` says whether a frame with `END_STREAM` has arrived.
-            None if self.is_http2 && !self.body.is_end_stream() => Some(Err(BodyError::Reset)),
+            None if self.is_http2 && !self.is_end_stream() => Some(Err(BodyError::Reset)),
             None => None,
         })
     }
 
     fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
+        self.body.as_ref().is_some_and(|body| contain(|| body.is_end_stream()) == Ok(true))
     }
 
     fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
+        self.body.as_ref().map(Body::size_hint).unwrap_or_default()
+    }
+}
+
+impl Drop for RequestBody {
+    fn drop(&mut self) {
+        self.discard();
     }
 }

@@ -21,6 +21,8 @@ use std::time::{Duration, Instant};
 
 use tokio::runtime::{Handle, RuntimeFlavor};
 
+use crate::panics::Contained;
+
 /// Time in a round for tasks that do not wait in a queue.
 const UNQUEUED_TIME: Duration = Duration::from_millis(3);
 
@@ -73,9 +75,9 @@ pub(crate) struct TimeShared<F> {
     place: Option<u64>,
 }
 
-/// Spawns a task of a client.
+/// Spawns a task that serves one client. A panic ends only this task.
 pub fn spawn(task: impl Future<Output = ()> + Send + Unpin + 'static) {
-    tokio::spawn(TimeShared::new(task));
+    tokio::spawn(TimeShared::new(Contained::new(task)));
 }
 
 /// Wakes tasks of this thread only as fast as the rounds serve them. If thousands were woken at once, each other task

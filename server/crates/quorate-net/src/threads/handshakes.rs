@@ -8,7 +8,7 @@ use std::collections::btree_map::Entry;
 use std::future::pending;
 use std::io;
 
-use parking_lot::Mutex;
+use quorate_sync::Mutex;
 use tokio::runtime::{Builder, Handle};
 
 /// By the [number](super::current) of the thread that they work for. They end with the process.

@@ -27,6 +27,7 @@ use super::rotating::Rotating;
 use super::{FileStatus, GRPC, HTTP, TlsError, TlsFiles, TlsProfile, ZOOKEEPER, ZOOKEEPER_TLS13, refusal};
 use crate::flow::TRANSFER_BYTES;
 use crate::log_rate_limiter::LogRateLimiter;
+use crate::panics::Contained;
 use crate::threads::handshakes;
 
 /// Time from the connection to the end of its handshake, unless the client gets its turn late.
@@ -193,9 +194,10 @@ impl Acceptor {
     async fn handshake(&self, stream: TcpStream, limit: Duration) -> Result<TlsStream<TcpStream>, HandshakeError> {
         let acceptor = TlsAcceptor::from(self.configs.current());
         // Within the task, the time begins with the first step, and an answer that has arrived is read before it ends.
-        let handshake = async move { time::timeout(limit, acceptor.accept(stream)).await };
-        let task = handshakes::runtime().map_err(HandshakeError::NoThread)?.spawn(handshake);
-        Ok(AbortOnDropHandle::new(task).await.map_err(io::Error::from)?.map_err(|_| HandshakeError::TimedOut)??)
+        let handshake = Box::pin(async move { time::timeout(limit, acceptor.accept(stream)).await });
+        let task = handshakes::runtime().map_err(HandshakeError::NoThread)?.spawn(Contained::new(handshake));
+        let in_time = AbortOnDropHandle::new(task).await.map_err(io::Error::from)?.map_err(io::Error::other)?;
+        Ok(in_time.map_err(|_| HandshakeError::TimedOut)??)
     }
 }
 

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use parking_lot::{Mutex, RwLock};
+use quorate_sync::{Mutex, RwLock};
 use tokio::time;
 
 use super::TlsError;

@@ -4,10 +4,10 @@
 
 use std::sync::Arc;
 
-use parking_lot::Mutex;
 use quorate_proto::peer::v1;
 use quorate_storage::RealDisk;
 use quorate_storage::snapshot::CHUNK_BYTES_MAX;
+use quorate_sync::Mutex;
 use quorate_types::LogPosition;
 use quorate_zab::Input;
 use tokio::sync::{Notify, mpsc};

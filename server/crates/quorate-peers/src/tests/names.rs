@@ -2,7 +2,7 @@
 
 use std::io;
 
-use parking_lot::Condvar;
+use quorate_sync::Condvar;
 
 use super::*;
 use crate::dial::{self, Purpose};
@@ -13,7 +13,7 @@ static ANSWERED: Condvar = Condvar::new();
 
 fn look_up(name: &str) -> io::Result<Vec<SocketAddr>> {
     let mut answers = ANSWERS.lock();
-    ANSWERED.wait_while(&mut answers, |answers| !answers.contains_key(name));
+    ANSWERED.wait_while(answers.for_condvar(), |answers| !answers.contains_key(name));
     Some(answers[name].clone()).filter(|addresses| !addresses.is_empty()).ok_or(io::Error::other("no name server"))
 }
 

@@ -8,8 +8,8 @@ use std::collections::HashMap;
 use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 
-use parking_lot::{Condvar, Mutex};
 use prometheus_client::metrics::counter::Counter;
+use quorate_sync::{Condvar, Mutex};
 use tokio::sync::Notify;
 
 use super::event::Event;
@@ -98,9 +98,9 @@ impl Queue {
                 return false;
             }
             if state.denials.is_empty() {
-                self.filled.wait(&mut state);
+                self.filled.wait(state.for_condvar());
             } else {
-                self.filled.wait_for(&mut state, DENIAL_INTERVAL);
+                self.filled.wait_for(state.for_condvar(), DENIAL_INTERVAL);
             }
         }
         std::mem::swap(&mut state.events, into);

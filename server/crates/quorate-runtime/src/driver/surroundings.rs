@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use quorate_net::panics::fail_point;
 use quorate_replica::{Delivery, Replica};
-use quorate_types::{Now, OutboxId, Request, Tag, TenantName};
+use quorate_types::{Now, OutboxId, Reply, Request, Tag, TenantName};
 
 use super::peering;
 use crate::audit::RequestTracker;
@@ -50,6 +51,9 @@ impl Host for Surroundings {
     fn on_delivery(&mut self, outbox: OutboxId, delivery: &Delivery) {
         if let Delivery::Reply { response, .. } = delivery {
             self.handles.metrics.count_reply(response);
+            if let Ok(Reply::Created { path, .. }) = response {
+                fail_point("/panic-in-driver", path);
+            }
         }
         if let Some(audit) = &mut self.audit {
             audit.on_delivery(outbox, delivery);

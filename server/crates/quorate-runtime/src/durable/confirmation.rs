@@ -7,8 +7,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use quorate_storage::{Disk, Log, LogError, MetaFile};
+use quorate_sync::Mutex;
 
 /// Time without a batch after which the last one is confirmed. With its own sync, the confirmation is then durable
 /// within the 100 ms that `docs/operating/disks.md` promises. More frequent batches cause no further sync.

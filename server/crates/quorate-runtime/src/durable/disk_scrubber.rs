@@ -22,9 +22,9 @@ use std::collections::VecDeque;
 use std::io::ErrorKind;
 use std::sync::Arc;
 
-use parking_lot::Mutex;
 use quorate_replica::{Checked, Damage};
 use quorate_storage::{Disk, Extent, Log, LogError, MetaFile, Recovered, SnapshotError, Snapshots};
+use quorate_sync::Mutex;
 use quorate_types::Zxid;
 
 use super::LogWork;

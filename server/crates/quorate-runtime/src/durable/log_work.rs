@@ -4,9 +4,9 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use quorate_replica::{DiskInput, DiskOp, SpaceLevel};
 use quorate_storage::{Completeness, Disk, Log, LogError, Meta, MetaFile, SnapshotInfo, Space};
+use quorate_sync::Mutex;
 use quorate_types::{Frame, LogHints, ServerId, Zxid};
 use quorate_zab::LogRead;
 

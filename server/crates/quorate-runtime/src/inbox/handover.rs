@@ -12,9 +12,9 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::task::{Context, Waker};
 
 use futures_util::task::AtomicWaker;
-use parking_lot::Mutex;
 use quorate_net::connections::time_shared;
 use quorate_net::threads;
+use quorate_sync::Mutex;
 
 use super::Closed;
 use super::tenant_queues::Arrived;

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use foldhash::fast::FixedState;
-use parking_lot::{Mutex, MutexGuard, RwLock};
+use quorate_sync::{Mutex, MutexGuard, RwLock};
 use quorate_types::limits::TENANTS_MAX;
 use quorate_types::{Code, Error, HeapBytes, LocalOp, Op, TenantLimits, TenantName, Update, WatchOp};
 use tokio::time::Instant;

@@ -2,9 +2,9 @@
 
 use std::collections::VecDeque;
 
-use parking_lot::Mutex;
 use quorate_net::memory::PROCESS;
 use quorate_proto::v1;
+use quorate_sync::Mutex;
 use quorate_types::{Role, ServerId, Status};
 
 use crate::handles::Handles;

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use quorate_net::panics::contain;
 use quorate_proto::v1::{ClientLoad, GetLoadResponse, Load, PathLoad, Place};
 use quorate_replica::Replica;
 use quorate_tree::{Tree, acl, check_scope};
@@ -57,7 +58,7 @@ pub(super) async fn of(handles: &Handles, tenant: Option<TenantName>) -> Option<
         ranking::truncate(&mut watched, PATHS_MAX);
         GetLoadResponse { total, estimated, paths, watched, clients, ..GetLoadResponse::default() }
     };
-    spawn_blocking(rank).await.ok()
+    spawn_blocking(|| contain(rank)).await.ok()?.ok()
 }
 
 /// Returns watches with their paths and weights, and whether they are only a sample. Runs in the driver.
@@ -142,7 +143,7 @@ pub(super) async fn combine(
         }
         all
     };
-    spawn_blocking(rank).await.ok()
+    spawn_blocking(|| contain(rank)).await.ok()?.ok()
 }
 
 /// Follows `path` from the caller's root, as far as the caller could by listing and reading the znodes that exist now.

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use crossbeam_utils::CachePadded;
-use parking_lot::Mutex;
+use quorate_sync::Mutex;
 use quorate_types::{Caller, Origin, SessionId};
 
 use crate::telemetry::operations::Access;

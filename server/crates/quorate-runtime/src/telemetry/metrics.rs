@@ -12,7 +12,6 @@ use std::sync::OnceLock;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -22,7 +21,9 @@ use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::{Registry, Unit};
 use quorate_net::connections::listener::ConnectionCounts;
 use quorate_net::internal_errors;
+use quorate_net::panics::PanicCount;
 use quorate_net::tls::FileStatuses;
+use quorate_sync::Mutex;
 use quorate_types::{Code, Op, Response, Status};
 use quorate_zab::{Message, PeerOutput, Plan};
 
@@ -107,6 +108,7 @@ impl Metrics {
         let mut registry = Registry::with_prefix("quorate");
         registry.register_collector(Box::new(files.clone()));
         registry.register_collector(Box::new(tenants.clone()));
+        registry.register_collector(Box::new(PanicCount));
         let (last_backup, help) = (Gauge::default(), "Time of the last verified backup from this server; 0 for none");
         registry.register_with_unit("backup_timestamp", help, Unit::Seconds, last_backup.clone());
         let requests: Family<OpLabel, Counter> = Family::default();

@@ -6,7 +6,7 @@
 use std::collections::VecDeque;
 use std::time::SystemTime;
 
-use parking_lot::Mutex;
+use quorate_sync::Mutex;
 use quorate_types::{Status, Zxid};
 use tracing::Level;
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use parking_lot::Mutex;
+use quorate_sync::Mutex;
 use tokio::task::yield_now;
 
 use super::*;
