@@ -251,8 +251,7 @@ impl InFlightRequest {
             let detail = format!("the URL has {uri_bytes} bytes; the limit is {}", config.uri_bytes_max);
             return Err(Problem::rejection(Rejection::UriTooLong, detail));
         }
-        let header_bytes: usize =
-            parts.headers.iter().map(|(name, value)| name.as_str().len() + value.len() + FIELD_OVERHEAD_BYTES).sum();
+        let header_bytes = header_bytes(parts);
         if header_bytes > config.header_bytes_max {
             let detail = format!("the header has {header_bytes} bytes; the limit is {}", config.header_bytes_max);
             return Err(Problem::rejection(Rejection::HeaderTooLarge, detail));
@@ -453,6 +452,12 @@ impl InFlightRequest {
             tracing::debug!(%method, url, status, code, detail, ?request_id, traceparent, "request failed");
         }
     }
+}
+
+/// The size of the header fields. HTTP/2 sends the authority in place of `Host`, so it counts, too.
+fn header_bytes(parts: &Parts) -> usize {
+    let fields = parts.headers.iter().map(|(name, value)| name.as_str().len() + value.len() + FIELD_OVERHEAD_BYTES);
+    fields.sum::<usize>() + parts.uri.authority().map_or(0, |authority| authority.as_str().len())
 }
 
 fn is_timeout(response: &Response) -> bool {

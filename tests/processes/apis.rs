@@ -3,6 +3,7 @@
 pub(crate) mod bad_input;
 pub(crate) mod curl;
 mod cut_uploads;
+mod envelopes;
 mod ephemeral_cap;
 mod expiry;
 mod first_requests;

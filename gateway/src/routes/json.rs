@@ -8,6 +8,7 @@ use axum::extract::Request;
 use axum::response::Response;
 use axum::{Router, middleware, routing};
 use http::header::{ACCEPT, CONTENT_TYPE};
+use http::uri::PathAndQuery;
 
 use super::{watch, znodes};
 use crate::gateway::Gateway;
@@ -29,8 +30,9 @@ pub(crate) fn routes() -> Router<Arc<Gateway>> {
 }
 
 async fn with_envelopes(mut request: Request, handler: middleware::Next) -> Response {
-    let usual = request.uri().to_string().replacen(PREFIX, "/v1/", 1);
-    *request.uri_mut() = usual.parse().expect("a URL stays valid without one of its segments");
+    // Only the path and the query are parsed again. With its authority, a URL can be longer than the parser allows.
+    let target = request.uri().path_and_query().map_or("", PathAndQuery::as_str).replacen(PREFIX, "/v1/", 1);
+    *request.uri_mut() = target.parse().expect("a path and a query stay valid without one of the segments");
     request.headers_mut().insert(ACCEPT, ENVELOPE_TYPE);
     request.headers_mut().insert(CONTENT_TYPE, ENVELOPE_TYPE);
     let mut response = handler.run(request).await;

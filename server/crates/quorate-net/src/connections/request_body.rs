@@ -5,6 +5,8 @@
 //! `stream.destroy()`, and Envoy when its own client has vanished. hyper checks everything else: the declared length,
 //! the last chunk of HTTP/1, other resets, and the end of the connection.
 //!
+//! The trailers of a request only end its body. No API gives them a meaning, so no parser gets to see them.
+//!
 //! Each use of the body is [contained](crate::panics) by itself. A panic in h2 poisons the lock of its connection, and
 //! from then on each use of a body panics, even its drop. During an unwinding, that would abort the process.
 
@@ -53,6 +55,7 @@ impl Body for RequestBody {
         let body = self.body.as_mut().ok_or(Panicked)?;
         let polled = contain(|| Pin::new(body).poll_frame(cx)).inspect_err(|_| self.discard())?;
         Poll::Ready(match ready!(polled) {
+            Some(Ok(frame)) if frame.is_trailers() => None,
             Some(frame) => Some(frame.map_err(BodyError::Http)),
             // With HTTP/2, `is_end_stream` says whether a frame with `END_STREAM` has arrived.
             None if self.is_http2 && !self.is_end_stream() => Some(Err(BodyError::Reset)),
