@@ -17,6 +17,7 @@ mod interruptions;
 mod lock_processes;
 mod locks;
 mod logs;
+mod malformed_statuses;
 mod manuals;
 mod multis;
 mod offline_exports;

@@ -12,7 +12,9 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
 use bytes::{BufMut as _, Bytes};
+use tonic::codegen::http::HeaderMap;
 use tonic::codegen::{Body, StdError};
+use tonic::metadata::MetadataMap;
 use tonic::{Code, Status};
 
 pub use self::deframer::{Deframer, PrefixError, check_length};
@@ -32,6 +34,27 @@ pub fn encode(message: &impl prost::Message) -> Bytes {
     let mut frame = prefix(message.encoded_len());
     message.encode_raw(&mut frame);
     frame.into()
+}
+
+/// Returns the gRPC status in the headers or the trailers of a response, without its details if they are malformed.
+#[must_use]
+#[expect(clippy::disallowed_methods, reason = "the details are checked first")]
+pub fn status_in(fields: &HeaderMap) -> Option<Status> {
+    if !fields.contains_key(Status::GRPC_STATUS_DETAILS) {
+        return Status::from_header_map(fields);
+    }
+    Status::from_header_map(&without_malformed_details(fields.clone()))
+}
+
+/// Removes the details of a status unless they are valid base64. tonic panics on any others.
+#[must_use]
+pub fn without_malformed_details(fields: HeaderMap) -> HeaderMap {
+    const DETAILS: &str = "grpc-status-details-bin";
+    let mut metadata = MetadataMap::from_headers(fields);
+    if metadata.get_bin(DETAILS).is_some_and(|details| details.to_bytes().is_err()) {
+        metadata.remove_bin(DETAILS);
+    }
+    metadata.into_headers()
 }
 
 impl From<PrefixError> for Status {
@@ -102,7 +125,7 @@ impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> Messages<B> {
                     self.deframer.push(data);
                     continue;
                 }
-                Some(Err(frame)) => frame.trailers_ref().and_then(Status::from_header_map),
+                Some(Err(frame)) => frame.trailers_ref().and_then(status_in),
                 None => None,
             };
             return Poll::Ready(self.check_end(status).map(|()| None));

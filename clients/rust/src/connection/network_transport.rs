@@ -13,7 +13,7 @@ use futures_util::future::{BoxFuture, MaybeDone, maybe_done};
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use http_body::Frame;
 use http_body_util::StreamBody;
-use quorate_proto::rpc::framing::{Ending, Messages};
+use quorate_proto::rpc::framing::{Ending, Messages, status_in};
 use quorate_proto::rpc::transport::{Call, HealthCheck, Outcome, Responses, Transport};
 use quorate_proto::rpc::{Method, Response, SessionMethod};
 use tonic::body::Body;
@@ -90,7 +90,7 @@ fn timeout_text(timeout: Duration) -> Option<HeaderValue> {
 
 /// Fails with the status of a call that the server has refused in its headers.
 fn messages_of(response: http::Response<Body>) -> Result<Messages<Body>, Status> {
-    let ending = match Status::from_header_map(response.headers()) {
+    let ending = match status_in(response.headers()) {
         Some(status) if status.code() != Code::Ok => return Err(status),
         Some(_) => Ending::Body,
         None => Ending::Trailers,

@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use quorate_proto::rpc::framing::status_in;
 use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::http::header::{CONTENT_TYPE, SERVER};
@@ -42,7 +43,7 @@ impl ResponseCheck {
     /// Returns a response of the gRPC API unchanged. Replaces any other response by the gRPC status of a failed call.
     pub(crate) fn convert(&self, response: Response<Body>) -> Response<Body> {
         let (headers, code) = (response.headers(), response.status());
-        let sent_status = Status::from_header_map(headers);
+        let sent_status = status_in(headers);
         let is_bare = |status: &Status| status.code() == tonic::Code::Unavailable && status.details().is_empty();
         if headers.contains_key(SERVER) && sent_status.as_ref().map_or(code.is_server_error(), is_bare) {
             self.proxy_failures.fetch_add(1, Ordering::Relaxed);
@@ -94,7 +95,7 @@ mod tests {
         }
         let check = ResponseCheck::default();
         let converted = check.convert(response.body(Body::empty()).unwrap());
-        (Status::from_header_map(converted.headers()), check.wrong_address().map(str::to_owned))
+        (status_in(converted.headers()), check.wrong_address().map(str::to_owned))
     }
 
     #[test]
@@ -145,7 +146,7 @@ mod tests {
         let check = ResponseCheck::default();
         for code in [404_u16, 405] {
             let response = Response::builder().status(code).body(Body::empty()).unwrap();
-            let status = Status::from_header_map(check.convert(response).headers()).unwrap();
+            let status = status_in(check.convert(response).headers()).unwrap();
             assert!(check.is_error_of_other_api(&Error::from(status)), "{code}");
         }
         assert!(!check.is_error_of_other_api(&Error::new(Reason::ConnectionLost, "the connection broke")));

@@ -3,12 +3,18 @@
 
 use bytes::{Buf as _, BufMut as _, Bytes};
 use futures_util::future::BoxFuture;
+use http_body::Frame;
+use http_body_util::BodyExt as _;
+use quorate_proto::rpc::framing::without_malformed_details;
 use quorate_proto::rpc::transport::HealthCheck;
+use tonic::body::Body;
 use tonic::client::Grpc;
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
+use tonic::codegen::http;
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
+use tower::ServiceExt as _;
 
 use crate::{Client, Error};
 
@@ -97,11 +103,22 @@ fn call(
     request: &'static [u8],
 ) -> BoxFuture<'static, Result<Response<Bytes>, Status>> {
     Box::pin(async move {
-        let mut grpc = Grpc::new(channel);
+        let mut grpc = Grpc::new(channel.map_response(check_status_details));
         grpc.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
         let request = Request::new(Bytes::from_static(request));
         grpc.unary(request, PathAndQuery::from_static(path), RawCodec).await
     })
+}
+
+/// Keeps malformed details from tonic's client, in the headers and in the trailers.
+fn check_status_details(response: http::Response<Body>) -> http::Response<Body> {
+    let (mut head, body) = response.into_parts();
+    head.headers = without_malformed_details(head.headers);
+    let body = body.map_frame(|frame| match frame.into_trailers() {
+        Ok(trailers) => Frame::trailers(without_malformed_details(trailers)),
+        Err(data) => data,
+    });
+    http::Response::from_parts(head, Body::new(body))
 }
 
 /// Passes encoded messages on.

@@ -61,7 +61,7 @@ async fn unary_call_with_two_messages_is_refused() {
     let (response, mut body) =
         requests.send_request(http2::grpc_head("ZnodeService/Create").body(()).unwrap(), false).unwrap();
     body.send_data([create("/first"), create("/second")].concat().into(), true).unwrap();
-    let status = tonic::Status::from_header_map(response.await.unwrap().headers()).expect("an error");
+    let status = quorate_proto::rpc::framing::status_in(response.await.unwrap().headers()).expect("an error");
     assert_eq!(status.code(), tonic::Code::InvalidArgument, "{status}");
     assert_eq!(server.rest().get("/v1/znodes/first").await.unwrap().status, StatusCode::NOT_FOUND);
 }

@@ -72,7 +72,7 @@ async fn truncated_message_is_a_client_error() {
     ] {
         let body = Body::new(Full::from([earlier, &truncated].concat()));
         let headers = response_headers(client.clone(), path, body).await;
-        let status = tonic::Status::from_header_map(&headers).unwrap();
+        let status = quorate_proto::rpc::framing::status_in(&headers).unwrap();
         check_status(&status, tonic::Code::InvalidArgument, "BAD_ARGUMENTS");
         let details = status.get_error_details();
         let found = details.error_info().unwrap().metadata.get("maybe_applied").map(String::as_str);
@@ -148,7 +148,7 @@ async fn message_that_stops_arriving_ends_its_call_without_effect() {
     ] {
         let started = tokio::time::Instant::now();
         let headers = response_headers(client.clone(), path, Body::new(body)).await;
-        let status = tonic::Status::from_header_map(&headers).unwrap();
+        let status = quorate_proto::rpc::framing::status_in(&headers).unwrap();
         check_status(&status, tonic::Code::DeadlineExceeded, "DEADLINE_EXCEEDED");
         assert_eq!(status.get_error_details().error_info().unwrap().metadata["maybe_applied"], "false", "{path}");
         assert!((30..=31).contains(&started.elapsed().as_secs()), "{path}: {:?}", started.elapsed());
