@@ -13,7 +13,7 @@ use std::{fs, thread};
 
 use futures_util::StreamExt as _;
 use quorate_client::{Client, CreateMode, WatchEvent, WatchKind};
-use quorate_tests::harness::{Server, WAIT_MAX};
+use quorate_tests::harness::{Server, WAIT_MAX, remove_settings};
 use serde_json::{Value, json};
 
 use super::{Cli, CommandOutput, RunningCommand, run_to_end};
@@ -238,6 +238,29 @@ async fn large_change_needs_steps() {
         fs::remove_dir_all(it.file("d")).unwrap();
         it.apply("--allow-steps --prune", 0, &format!("{} deleted", files + 4));
     }
+}
+
+#[test]
+fn deep_archive_is_applied_in_little_time() {
+    let it = Project::new();
+    let write_archive = |depth: usize| {
+        let mut archive = tar::Builder::new(Vec::new());
+        let mut header = tar::Header::new_gnu();
+        header.set_size(4);
+        archive.append_data(&mut header, format!("{}file", "d/".repeat(depth)), &b"deep"[..]).unwrap();
+        it.write("deep.tar", archive.into_inner().unwrap());
+    };
+    write_archive(1_000);
+    // A limit of CPU time holds on a busy machine, too.
+    let apply = it.command("apply deep.tar --to /app --exclude *.bak");
+    let mut limited = Command::new("prlimit");
+    limited.arg("--cpu=20").arg(apply.get_program()).args(apply.get_args()).args(["--server", &it.cli.servers]);
+    remove_settings(limited.current_dir(it.dir.path()));
+    check(run_to_end(limited, b""), 0, "");
+    assert_eq!(it.cli.run_ok(&["get", &format!("/app/{}file", "d/".repeat(1_000))]), "deep");
+
+    write_archive(10_000);
+    it.run("apply deep.tar --to /app", 1, "d/.. has 10001 levels, more than a znode can have");
 }
 
 #[test]

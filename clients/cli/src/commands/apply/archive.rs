@@ -1,6 +1,6 @@
 //! Reads a tar archive of ordinary files, such as that of `git archive`, by the rules for a directory.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::io::{self, Read};
 
 use bytes::Bytes;
@@ -22,6 +22,10 @@ const BLOCK_BYTES: u64 = 512;
 
 /// Links on the way to one file, as in Linux.
 const LINKS_MAX: usize = 40;
+
+/// Each directory on a path is kept with its own path, so the memory grows with the square of the depth. No server
+/// takes a znode that is deeper, and the file with a znode's data adds one level.
+const DEPTH_MAX: usize = 2_048 + 1;
 
 #[derive(Clone)]
 enum Entry {
@@ -46,13 +50,13 @@ pub(super) fn read(input: impl Read, limit: DataLimit<'_>, exclusions: &mut Excl
         0 => format!("it has more than {BYTES_MAX} bytes: apply it in parts"),
         _ => escape_line(&error).to_string(),
     })?;
+    let names_by_directory = names_by_directory(&entries);
     // Each directory has its path, the path without links, and the number of links between the two.
     let (mut nodes, mut directories) = (Vec::new(), vec![("/".to_owned(), "/".to_owned(), 0)]);
     while let Some((directory, real, links)) = directories.pop() {
-        let (parent, prefix) = (nodes.len(), child_of(&real, ""));
+        let parent = nodes.len();
         nodes.push(plain_znode(znode_of(&directory)));
-        let below = entries.range(prefix.clone()..).map_while(|(path, _)| path.strip_prefix(&prefix));
-        for name in below.filter(|name| !name.is_empty() && !name.contains('/')) {
+        for &name in names_by_directory.get(real.as_str()).into_iter().flatten() {
             let (path, mut links) = (child_of(&directory, name), links);
             let target = resolve(&entries, &real, name, &mut links).ok_or_else(|| {
                 let link = child_of(&real, name);
@@ -73,6 +77,16 @@ pub(super) fn read(input: impl Read, limit: DataLimit<'_>, exclusions: &mut Excl
     Ok(Contents { head: Head::new("/", 0, 0), nodes })
 }
 
+fn names_by_directory(entries: &Entries) -> HashMap<&str, Vec<&str>> {
+    let mut names: HashMap<&str, Vec<&str>> = HashMap::new();
+    for path in entries.keys() {
+        if let Some((directory, (_, name))) = parent_of(path).zip(path.rsplit_once('/')) {
+            names.entry(directory).or_default().push(name);
+        }
+    }
+    names
+}
+
 fn read_entries(input: impl Read, limit: DataLimit<'_>, exclusions: &mut Exclusions) -> Result<Entries, String> {
     let damaged = |error| format!("it is damaged or cut off: {error}");
     let (mut archive, mut entries) = (Archive::new(input), Entries::new());
@@ -89,6 +103,9 @@ fn read_entries(input: impl Read, limit: DataLimit<'_>, exclusions: &mut Exclusi
             // `git archive` names its commit there.
             EntryType::XGlobalHeader => continue,
             _ if names.contains(&"..") => return Err(format!("{name} is outside of the archive")),
+            _ if names.len() > DEPTH_MAX => {
+                return Err(format!("{}/.. has {} levels, more than a znode can have", names[0], names.len()));
+            }
             _ if names == [HEAD] => return Err(format!("an export has to begin with {HEAD}")),
             _ if names.contains(&GIT) || exclusions.skips(&path, kind.is_dir()) => continue,
             _ if is_sparse => return Err(format!("{name} is stored as a sparse file: {SPARSE_ADVICE}")),
@@ -113,8 +130,10 @@ fn read_entries(input: impl Read, limit: DataLimit<'_>, exclusions: &mut Exclusi
             }
             _ => return Err(format!("{name} is neither a file nor a directory, but {kind:?}")),
         };
-        let parents = lineage_of(&path).skip(1).map(|parent| (parent, Entry::Directory));
-        for (path, new) in parents.chain([(&*path, found)]) {
+        // The directories above a known one are known, too.
+        let is_new = |parent: &&str| !matches!(entries.get(*parent), Some(Entry::Directory));
+        let parents: Vec<&str> = lineage_of(&path).skip(1).take_while(is_new).collect();
+        for (path, new) in parents.into_iter().map(|parent| (parent, Entry::Directory)).chain([(&*path, found)]) {
             let is_directory = matches!(new, Entry::Directory);
             if entries.insert(path.to_owned(), new).is_some_and(|old| !is_directory || !matches!(old, Entry::Directory))
             {

@@ -18,6 +18,8 @@ pub(super) struct Exclusions {
     follows_git: bool,
     /// What was left out of the source. A znode does not always show whether it stands for a directory.
     skipped: HashSet<String>,
+    /// Directories that are not covered, so that the entries in them need no look at their ancestors.
+    included: HashSet<String>,
     /// What was read although git ignores it.
     ignored: BTreeSet<String>,
 }
@@ -35,19 +37,32 @@ impl Exclusions {
 
     /// Decides about an entry of the source.
     pub(super) fn skips(&mut self, path: &str, is_directory: bool) -> bool {
-        let is_skipped = self.covers(path, is_directory);
-        if is_skipped {
+        if self.covers(path, is_directory) {
             self.skipped.insert(path.to_owned());
-        } else if !self.follows_git && self.git.matches(path, is_directory) {
+            return true;
+        }
+        let ancestors: Vec<String> = self.undecided_ancestors(path).map(str::to_owned).collect();
+        self.included.extend(ancestors);
+        if !self.follows_git && self.git.matches(path, is_directory) {
             self.ignored.insert(path[1..].to_owned());
         }
-        is_skipped
+        false
     }
 
+    /// Whether the path is excluded, or a directory between it and the top.
     pub(super) fn covers(&self, path: &str, is_directory: bool) -> bool {
-        lineage_of(path).any(|path| self.skipped.contains(path))
-            || self.options.covers(path, is_directory)
-            || self.follows_git && self.git.covers(path, is_directory)
+        self.matches(path, is_directory) || self.undecided_ancestors(path).any(|ancestor| self.matches(ancestor, true))
+    }
+
+    fn undecided_ancestors<'a>(&self, path: &'a str) -> impl Iterator<Item = &'a str> {
+        lineage_of(path).skip(1).take_while(|ancestor| !self.included.contains(*ancestor))
+    }
+
+    fn matches(&self, path: &str, is_directory: bool) -> bool {
+        path != "/"
+            && (self.skipped.contains(path)
+                || self.options.matches(path, is_directory)
+                || self.follows_git && self.git.matches(path, is_directory))
     }
 
     pub(super) fn warn_of_ignored(&self) {

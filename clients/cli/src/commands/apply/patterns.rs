@@ -3,6 +3,7 @@
 //! Paths are relative to the top of the source, and begin with a slash.
 
 use std::collections::HashMap;
+use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -10,13 +11,19 @@ use ignore::gitignore::{Gitignore, GitignoreBuilder};
 
 use super::directory::{GIT, at};
 use super::git_settings::GitSettings;
-use crate::exposure::lineage_of;
 
 #[derive(Default)]
 pub(super) struct Patterns {
     /// The directory of the source.
     top: PathBuf,
-    by_directory: HashMap<PathBuf, Rules>,
+    root: Directory,
+}
+
+/// The rules form a tree, so that one walk along a path finds those of all its directories.
+#[derive(Default)]
+struct Directory {
+    rules: Option<Rules>,
+    children: HashMap<OsString, Directory>,
 }
 
 struct Rules {
@@ -35,7 +42,7 @@ impl Patterns {
             add(&mut builder, &format!("{}{pattern}", if pattern.starts_with('#') { "\\" } else { "" }))?;
         }
         let rules = Rules { globs: builder.build()?, is_checkout: false, ignores_case: false };
-        Ok(Patterns { top: PathBuf::new(), by_directory: [(PathBuf::new(), rules)].into() })
+        Ok(Patterns { top: PathBuf::new(), root: Directory { rules: Some(rules), children: HashMap::new() } })
     }
 
     /// Adds the rules that git has for a directory of the source. Its parent must have been entered.
@@ -53,8 +60,8 @@ impl Patterns {
         let GitSettings { excludes_file, ignores_case } = if is_checkout {
             GitSettings::of(directory)
         } else {
-            let parent = directory.parent().and_then(|parent| self.by_directory.get(parent));
-            GitSettings { excludes_file: None, ignores_case: parent.is_some_and(|parent| parent.ignores_case) }
+            let above = self.rules_above(directory).pop();
+            GitSettings { excludes_file: None, ignores_case: above.is_some_and(|(rules, _)| rules.ignores_case) }
         };
         let mut builder = GitignoreBuilder::new(".");
         builder.case_insensitive(ignores_case).map_err(|error| at(directory, error))?;
@@ -74,15 +81,13 @@ impl Patterns {
             }
         }
         let globs = builder.build().map_err(|error| at(directory, error))?;
-        self.by_directory.insert(directory.to_owned(), Rules { globs, is_checkout, ignores_case });
+        let place =
+            directory.iter().fold(&mut self.root, |parent, name| parent.children.entry(name.into()).or_default());
+        place.rules = Some(Rules { globs, is_checkout, ignores_case });
         Ok(())
     }
 
-    /// Whether the path matches, or a directory between it and the top.
-    pub(super) fn covers(&self, path: &str, is_directory: bool) -> bool {
-        lineage_of(path).any(|part| part != "/" && self.matches(part, is_directory || part != path))
-    }
-
+    /// Whether the path itself matches.
     pub(super) fn matches(&self, path: &str, is_directory: bool) -> bool {
         self.matches_file(&self.top.join(&path[1..]), is_directory)
     }
@@ -93,14 +98,27 @@ impl Patterns {
     }
 
     fn matches_file(&self, file: &Path, is_directory: bool) -> bool {
-        for directory in file.ancestors().skip(1) {
-            let Some(rules) = self.by_directory.get(directory) else { continue };
-            let found = rules.globs.matched(file.strip_prefix(directory).unwrap_or(file), is_directory);
+        for (rules, relative) in self.rules_above(file).into_iter().rev() {
+            let found = rules.globs.matched(relative, is_directory);
             if !found.is_none() || rules.is_checkout {
                 return found.is_ignore();
             }
         }
         false
+    }
+
+    /// Returns the rules of the directories above a file, the nearest last. Each comes with the file's path from there.
+    fn rules_above<'a>(&self, file: &'a Path) -> Vec<(&Rules, &'a Path)> {
+        let mut found = Vec::new();
+        let mut directory = Some(&self.root);
+        let mut names = file.iter();
+        while let Some(Directory { rules, children }) = directory {
+            let relative = names.as_path();
+            let Some(name) = names.next() else { break };
+            found.extend(rules.as_ref().map(|rules| (rules, relative)));
+            directory = children.get(name);
+        }
+        found
     }
 }
 
