@@ -427,7 +427,9 @@ pub(crate) async fn delete(ForCaller(gateway): ForCaller, request: Request) -> R
         Condition::Never => return Err(failed_condition(&path)),
         Condition::Absent => return Err(Problem::bad_arguments("If-None-Match is not supported for a delete")),
     };
-    let deleted = call.send().await.map_err(|error| map_write_error(error, condition).with_path(&path))?;
+    let failed = |error| map_write_error(error, condition).with_path(&path);
+    let deleted =
+        call.send().await.map_err(|error| failed(error).with_advice(Reason::TooLarge, "delete parts of it first"))?;
     let response = ResponseBuilder::new(&gateway, StatusCode::NO_CONTENT, deleted.zxid);
     Ok(response.number(header::DELETED, deleted.count.into()).finish())
 }

@@ -1,6 +1,9 @@
 //! Commands that write: `create`, `set`, `delete`, `deleteall` and `setAcl`.
 
-use quorate_tests::harness::Server;
+use futures_util::future::try_join_all;
+use http::Method;
+use quorate_client::{Acl, Client};
+use quorate_tests::harness::{Server, WAIT_MAX};
 use serde_json::json;
 
 use super::Cli;
@@ -122,6 +125,26 @@ fn deleteall_needs_confirmation_and_can_delete_in_batches() {
     // `rmr` is another name of `deleteall`.
     assert_eq!(cli.json(&["rmr", "/big", "-y", "-b", "2"]), json!({"path": "/big", "deleted": 7}));
     cli.run_failing(&["deleteall", "/big", "-y"], 3, "quorate: /big: there is no such znode\n");
+}
+
+#[tokio::test]
+async fn deleteall_uses_batches_if_the_acls_do_not_fit_into_one_txn() {
+    let server = Server::start();
+    let cli = Cli::of(&server);
+    let client = Client::builder().addresses([server.address("grpc")]).request_timeout(WAIT_MAX).build();
+    // With the longer ACL, a batch of the usual size is too large as well.
+    for (entries, znodes) in [(11, 5_000), (60, 1_200)] {
+        let others = (1..entries).map(|number| format!(",digest:user{number}:{}:r", "x".repeat(28)));
+        let acl: Acl = format!("world:anyone:cdrwa{}", others.collect::<String>()).parse().unwrap();
+        client.create("/big", "").acl(acl.clone()).await.unwrap();
+        let create = |number| client.create(format!("/big/{number}"), "").acl(acl.clone()).into_future();
+        try_join_all((1..znodes).map(create)).await.unwrap();
+
+        let refused = server.rest().send(Method::DELETE, "/v1/znodes/big?recursive=true", &[], "").await.unwrap();
+        assert_eq!(refused.reason(), "TOO_LARGE");
+        assert!(refused.json()["detail"].as_str().unwrap().ends_with("delete parts of it first"), "{refused:?}");
+        assert_eq!(cli.json(&["deleteall", "/big", "--yes"]), json!({"path": "/big", "deleted": znodes}));
+    }
 }
 
 #[test]

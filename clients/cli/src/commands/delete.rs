@@ -2,7 +2,7 @@
 
 use clap::Args;
 use futures_util::StreamExt as _;
-use quorate_client::{Call, Client, Reason, ops};
+use quorate_client::{Call, Client, Error, Reason, ops};
 
 use crate::document::{DeletedDocument, hex};
 use crate::exit::Failure;
@@ -68,7 +68,7 @@ pub struct DeleteAll {
     /// Path of the znode
     path: String,
 
-    /// Number of znodes to delete in each txn [default: all in one txn, or 1000 if there are more than 10,000]
+    /// Number of znodes to delete in each txn [default: all in one txn, or up to 1000 if they do not fit into one]
     #[arg(short, long, value_name = "ZNODES", value_parser = clap::value_parser!(u16).range(1..=4096))]
     batch: Option<u16>,
 
@@ -78,12 +78,13 @@ pub struct DeleteAll {
 }
 
 impl DeleteAll {
-    /// Deletes the subtree. `confirm` is called with a description, unless --yes is set.
+    /// Deletes the subtree. `confirm` is called with a description, unless --yes is set. It is called again if the
+    /// deletion turns out to need batches, because then it is no longer atomic.
     pub(crate) async fn run(
         self,
         client: &Client,
         printer: &mut Printer,
-        confirm: impl AsyncFnOnce(&str) -> Result<(), Failure>,
+        mut confirm: impl AsyncFnMut(&str) -> Result<(), Failure>,
     ) -> Result<(), Failure> {
         let descendants = client.count_descendants(&self.path).await?.count;
         let what = match descendants {
@@ -91,35 +92,19 @@ impl DeleteAll {
             1 => format!("deleting {} and its descendant", self.path),
             _ => format!("deleting {} and its {descendants} descendants", self.path),
         };
-        let batch = batch_size(descendants, self.batch);
-        let how = batch.map_or_else(String::new, |batch| format!(" in batches of {batch}"));
-        if !self.yes {
-            confirm(&format!("{what}{how}")).await?;
-        }
-        let deleted = match batch {
+        let mut batch = batch_size(descendants, self.batch);
+        let deleted = loop {
+            let how = batch.map_or_else(String::new, |batch| format!(" in batches of {batch}"));
+            if !self.yes {
+                confirm(&format!("{what}{how}")).await?;
+            }
+            if let Some(batch) = batch {
+                break self.run_in_batches(client, printer, batch.into()).await?;
+            }
             // The argument 0 stands for the upper limit of the servers.
-            None => client.delete(&self.path).recursive(0).await?.count.into(),
-            Some(batch) => {
-                let mut progress = Progress::default();
-                let outcome = delete_in_batches(client, &self.path, batch.into(), &mut progress).await;
-                let Progress { deleted, first_zxid } = progress;
-                // By itself, `undo` would take back only the last batch.
-                if let Some(first) = first_zxid
-                    && deleted > batch.into()
-                    && printer.is_terminal()
-                {
-                    print_message(format_args!("to undo all batches, run `quorate undo` with --before {}", hex(first)));
-                }
-                if let Err(failure) = outcome {
-                    if printer.is_json() {
-                        // A closed standard output must not hide the failure of the deletion.
-                        let _ = printer.json(&DeletedDocument { path: &self.path, deleted });
-                    } else {
-                        print_message(describe_stop(deleted, &failure));
-                    }
-                    return Err(failure);
-                }
-                deleted
+            match client.delete(&self.path).recursive(0).await {
+                Err(error) if exceeds_one_txn(&error) => batch = Some(BATCH_DEFAULT),
+                outcome => break outcome?.count.into(),
             }
         };
         if printer.is_json() {
@@ -128,6 +113,35 @@ impl DeleteAll {
         print_message(format_args!("{} deleted", count_of(deleted, "znode")));
         Ok(())
     }
+
+    /// Returns the number of deleted znodes. After a failure, it reports how far it got.
+    async fn run_in_batches(&self, client: &Client, printer: &mut Printer, batch: usize) -> Result<u64, Failure> {
+        let mut progress = Progress::default();
+        let outcome = delete_in_batches(client, &self.path, batch, &mut progress).await;
+        let Progress { deleted, txns, first_zxid } = progress;
+        // By itself, `undo` would take back only the last batch.
+        if let Some(first) = first_zxid
+            && txns > 1
+            && printer.is_terminal()
+        {
+            print_message(format_args!("to undo all batches, run `quorate undo` with --before {}", hex(first)));
+        }
+        if let Err(failure) = &outcome {
+            if printer.is_json() {
+                // A closed standard output must not hide the failure of the deletion.
+                let _ = printer.json(&DeletedDocument { path: &self.path, deleted });
+            } else {
+                print_message(describe_stop(deleted, failure));
+            }
+        }
+        outcome.map(|()| deleted)
+    }
+}
+
+/// Whether the servers have refused a deletion for its size. Its txn has the path and two ACLs of each znode, so the
+/// number of znodes does not show that in advance.
+fn exceeds_one_txn(error: &Error) -> bool {
+    matches!(error.reason(), Reason::TooLarge | Reason::TooMany) && !error.maybe_applied()
 }
 
 /// Returns the number of znodes in each txn; `None` to delete all in one txn. `descendants` does not include the top
@@ -148,12 +162,18 @@ fn describe_stop(deleted: u64, failure: &Failure) -> String {
 #[derive(Default)]
 struct Progress {
     deleted: u64,
+    txns: u64,
     first_zxid: Option<u64>,
 }
 
 /// Deletes from the leaves up. `progress` is valid after a failure, too. Znodes that other clients create meanwhile are
-/// deleted in another pass.
-async fn delete_in_batches(client: &Client, path: &str, batch: usize, progress: &mut Progress) -> Result<(), Failure> {
+/// deleted in another pass. Batches are halved until they fit into a txn.
+async fn delete_in_batches(
+    client: &Client,
+    path: &str,
+    mut batch: usize,
+    progress: &mut Progress,
+) -> Result<(), Failure> {
     for _ in 0..PASSES_MAX {
         let mut paths = Vec::new();
         let mut tree = match client.stream_tree(path).await {
@@ -172,13 +192,22 @@ async fn delete_in_batches(client: &Client, path: &str, batch: usize, progress: 
         }
         // The stream has parents before their children, so the znodes are deleted in reverse order.
         let mut is_incomplete = false;
-        for paths in paths.rchunks(batch) {
-            let multi = paths.iter().rev().fold(client.multi(), |multi, path| multi.add(client.delete(path)));
-            let reply = multi.await?;
+        while !paths.is_empty() {
+            let rest = paths.len().saturating_sub(batch);
+            let multi = paths[rest..].iter().rev().fold(client.multi(), |multi, path| multi.add(client.delete(path)));
+            let reply = match multi.await {
+                Err(error) if exceeds_one_txn(&error) && batch > 1 => {
+                    batch /= 2;
+                    continue;
+                }
+                reply => reply?,
+            };
+            paths.truncate(rest);
             let zxid = reply.zxid;
             match reply.into_result() {
                 Ok(results) => {
                     progress.deleted += results.len() as u64;
+                    progress.txns += 1;
                     progress.first_zxid.get_or_insert(zxid);
                 }
                 // A delayed copy of this batch could delete znodes that are created later.
