@@ -32,7 +32,9 @@ fn main() -> Result<(), Box<dyn Error>> {
     let public = tonic_prost_build::configure().build_transport(false);
     public.compile_fds_with_config(descriptors, config())?;
     let peer = tonic_prost_build::configure().build_client(false).build_server(false);
-    peer.compile_fds_with_config(protox::compile(PEER, ["."])?, config())?;
+    let descriptors = protox::compile(PEER, ["."])?;
+    std::fs::write(Path::new(&out).join("peer_descriptors.bin"), prost::Message::encode_to_vec(&descriptors))?;
+    peer.compile_fds_with_config(descriptors, config())?;
     Ok(())
 }
 

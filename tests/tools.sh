@@ -11,7 +11,7 @@ declare -A packages=(
     [go]="golang-go"
     [ruby]="ruby ruby-grpc protobuf-compiler protobuf-compiler-grpc"
     [browser]="chromium-headless-shell libnss3-tools"
-    [fuzzer]="g++ xxd"
+    [fuzzer]="g++"
 )
 
 # Remedies, where a package is not enough.
@@ -52,7 +52,7 @@ probe() {
         shell) type curl openssl prlimit script ;;
         jq) type jq ;;
         rustup) type rustup ;;
-        fuzzer) type c++ xxd ;;
+        fuzzer) type c++ ;;
         python) python3 -c 'import ensurepip, sysconfig; open(sysconfig.get_path("include") + "/Python.h")' ;;
         java) type javac mvn ;;
         # A Go that has this setting downloads the version that the library needs.

@@ -21,5 +21,8 @@ pub mod peer {
     #[allow(missing_docs, clippy::all, clippy::pedantic, unreachable_pub)]
     pub mod v1 {
         tonic::include_proto!("quorate.peer.v1");
+
+        /// The compiled descriptors of this protocol.
+        pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/peer_descriptors.bin"));
     }
 }

@@ -29,7 +29,6 @@ const PLACES: &[(&str, &str)] = &[
     ("packaging/kubernetes/base/statefulset.yaml", "image: quorate:"),
     ("packaging/kubernetes/overlays/single-node/statefulset.yaml", "image: quorate:"),
     ("packaging/kubernetes/overlays/tls/statefulset.yaml", "image: quorate:"),
-    ("tests/fuzz/Cargo.lock", r#"name = "quorate-(?:[a-eg-z]\w+)"\nversion = ""#),
 ];
 
 #[test]

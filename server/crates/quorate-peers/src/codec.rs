@@ -13,13 +13,14 @@ use quorate_types::codec::DecodeError as FieldError;
 use quorate_types::frame::FrameError;
 use thiserror::Error;
 
-pub(super) use from_wire::{epoch_end, message_from_leader, message_from_learner, notification};
+pub use from_wire::message_from_leader;
+pub(super) use from_wire::{epoch_end, message_from_learner, notification};
 pub(super) use pieces::{Pieces, PiecesMut, Unsent};
 pub use round_trip::round_trip;
 pub(super) use to_wire::{message_bytes, put, put_bytes_field, put_message, wire_notification};
 
 #[derive(Debug, Error)]
-pub(super) enum DecodeError {
+pub enum DecodeError {
     #[error("malformed message: {0}")]
     Malformed(#[from] prost::DecodeError),
     /// The message is unknown to this version, or not allowed here.

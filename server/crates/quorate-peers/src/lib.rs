@@ -59,7 +59,7 @@ pub mod transport;
 mod zookeeper_id;
 
 pub use address_book::member_address;
-pub use codec::round_trip;
+pub use codec::{DecodeError, message_from_leader, round_trip};
 pub use config::{Config, LastFeatures, Timing};
 pub use configured_member::ConfiguredMember;
 pub use hello::{HelloRefusal, Identity, PROTOCOL_VERSION};

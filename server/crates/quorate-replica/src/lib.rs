@@ -99,6 +99,7 @@ pub use effect::{AddressCheck, Delivery, DiskOp, Effects, Halted, SessionEnd, Sn
 pub use input::{Checked, ClientInput, Control, Damage, DiskInput, Input, LoadedState, Order, SpaceLevel};
 pub use membership::config_znode::MemberLines;
 pub use memory::{Footprint, SpareMemory};
+pub use messages::reencode_payload;
 pub use outbox::Outbox;
 pub use recovery::{RecoveredState, Recovery};
 pub use replica::{Replica, Workload};

@@ -18,6 +18,17 @@ use crate::sessions::directory::ClientReport;
 use crate::sessions::table::{Grant, SessionOwner};
 use crate::snapshot_pressure::Pressure;
 
+/// Decodes a message and encodes it again, for fuzzers. Learners dial their leader.
+///
+/// # Errors
+/// If `sender` cannot have sent this payload.
+pub fn reencode_payload(payload: Bytes, sender: quorate_zab::Origin) -> Result<Bytes, DecodeError> {
+    Ok(match sender {
+        quorate_zab::Origin::Dialed => ToLeader::decode(payload)?.encode(),
+        quorate_zab::Origin::Accepted => ToLearner::decode(payload)?.encode(),
+    })
+}
+
 /// From a learner to its leader.
 #[derive(Clone, Debug, PartialEq)]
 #[expect(clippy::large_enum_variant, reason = "most messages are requests, and are moved only a few times")]

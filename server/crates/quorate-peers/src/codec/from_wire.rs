@@ -49,7 +49,7 @@ pub(crate) fn message_from_learner(bytes: Bytes) -> Result<Message, DecodeError>
 }
 
 /// Decodes a message of a leader, after its reply to the hello.
-pub(crate) fn message_from_leader(bytes: Bytes) -> Result<Message, DecodeError> {
+pub fn message_from_leader(bytes: Bytes) -> Result<Message, DecodeError> {
     let message = match v1::SessionResponse::decode(bytes)?.body {
         Some(Response::LeaderInfo(info)) => Message::LeaderInfo { epoch: epoch(info.epoch)? },
         Some(Response::SyncPlan(sync)) => Message::SyncPlan {

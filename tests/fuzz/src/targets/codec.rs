@@ -1,27 +1,34 @@
 //! Decodes arbitrary messages of ZooKeeper's client protocol. Decoding must not panic or exceed the memory limit that
 //! `tests/fuzz/run` sets, and encoding the result must give an equivalent message.
-#![no_main]
-
-#[path = "hits.rs"]
-mod hits;
 
 use bytes::BytesMut;
-use libfuzzer_sys::fuzz_target;
 use quorate_jute::{
     ConnectRequest, ConnectResponse, Notification, OpCode, Reader, ReplyHeader, Request, RequestHeader, Response, frame,
 };
 
-use hits::Hits;
+use crate::hits;
 
-static DECODED: Hits = Hits::new("decoded");
+pub(super) const HANDSHAKES: &str = include_str!("../../seeds/handshakes.txt");
+pub(super) const REQUESTS: &str = include_str!("../../seeds/requests.txt");
+const REPLIES: &str = include_str!("../../seeds/replies.txt");
 
-fuzz_target!(|message: &[u8]| {
+pub(super) fn seeds() -> Vec<Vec<u8>> {
+    [HANDSHAKES, REQUESTS, REPLIES].into_iter().flat_map(messages_in).collect()
+}
+
+/// A file of seeds has a message in each line, in hexadecimal and without its length.
+pub(super) fn messages_in(file: &str) -> impl Iterator<Item = Vec<u8>> {
+    let byte = |digits: &str| u8::from_str_radix(digits, 16).expect("a seed is hexadecimal");
+    let decode = move |line: &str| (0..line.len()).step_by(2).map(|at| byte(&line[at..at + 2])).collect();
+    file.lines().filter(|line| !line.starts_with('#')).map(decode)
+}
+
+pub(super) fn run(message: &[u8]) {
     check_handshakes(message);
     check_frames(message);
     check_request(message);
     check_reply(message);
-    hits::report(&[&DECODED]);
-});
+}
 
 fn check_request(message: &[u8]) {
     let mut reader = Reader::new(message);
@@ -29,7 +36,7 @@ fn check_request(message: &[u8]) {
     let Some(opcode) = OpCode::from_number(opcode) else { return };
     let body = reader.rest();
     let Ok(request) = Request::decode(opcode, &mut reader) else { return };
-    DECODED.count(opcode);
+    hits::count(format!("{opcode:?}"), "decoded");
     let mut encoded = BytesMut::new();
     request.encode(&mut encoded);
     let body = &body[..body.len() - reader.rest().len()];

@@ -1,29 +1,21 @@
 //! The ZooKeeper API of a whole server: a client sends arbitrary data, in pieces. The server answers all requests in
 //! order and correctly, or ends the connection. Then the server serves the next client.
-#![no_main]
-
-#[path = "hits.rs"]
-mod hits;
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
-use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use libfuzzer_sys::fuzz_target;
 use quorate_jute::{
     ConnectRequest, ConnectResponse, Notification, OpCode, Reader, ReplyHeader, RequestHeader, Response, frame,
     response::NOTIFICATION_XID,
 };
-use quorate_server::config::{Settings, ZooKeeperSettings};
 use quorate_server::server::Server;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio::runtime::Runtime;
 
-use hits::Hits;
-
-/// Time limit for one input, which no correct server reaches.
-const TIMEOUT: Duration = Duration::from_secs(20);
+use super::codec::{HANDSHAKES, REQUESTS, messages_in};
+use crate::deployment::{TIMEOUT, new_runtime, settings, start_server};
+use crate::hits;
 
 /// Short, because the clients do not close their sessions: with a longer timeout, thousands would be open at a time.
 const SESSION_TIMEOUT_MS: u32 = 1_000;
@@ -31,9 +23,6 @@ const SESSION_TIMEOUT_MS: u32 = 1_000;
 /// Number of connections after which a new, empty server is started. Otherwise, listing all the created znodes would
 /// take most of the time.
 const CONNECTIONS_MAX: u32 = 50_000;
-
-static ANSWERED: Hits = Hits::new("answered");
-static SUCCEEDED: Hits = Hits::new("answered without an error");
 
 struct Instance {
     runtime: Runtime,
@@ -47,38 +36,28 @@ thread_local! {
 }
 
 fn start_instance() -> Instance {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("the runtime starts");
+    let runtime = new_runtime();
     let dir = tempfile::tempdir().expect("a temporary directory can be created");
-    let any_port = || Some("127.0.0.1:0".to_owned());
-    let settings = Settings {
-        data_dir: Some(dir.path().to_owned()),
-        http: any_port(),
-        grpc: any_port(),
-        threads: Some(0),
-        zookeeper: ZooKeeperSettings {
-            zookeeper: any_port(),
-            zookeeper_words: Some(vec!["*".to_owned()]),
-            zookeeper_session_timeout_ms_min: Some(SESSION_TIMEOUT_MS),
-            ..ZooKeeperSettings::default()
-        },
-        ..Settings::default()
-    };
-    let config = settings.resolve(std::iter::empty()).expect("the settings are valid");
-    let server = runtime.block_on(async {
-        let server = Server::start(&config).await.expect("the server starts");
-        server.wait_until_serving(TIMEOUT).await;
-        server
-    });
+    let mut settings = settings(&dir);
+    settings.zookeeper.zookeeper_words = Some(vec!["*".to_owned()]);
+    settings.zookeeper.zookeeper_session_timeout_ms_min = Some(SESSION_TIMEOUT_MS);
+    let server = runtime.block_on(start_server(settings));
     Instance { runtime, server, connections: 0, _dir: dir }
 }
 
-fuzz_target!(|input: &[u8]| {
-    run_client(input);
-    hits::report(&[&ANSWERED, &SUCCEEDED]);
-});
+/// Each request, all requests together, each handshake, and some four-letter words.
+pub(super) fn seeds() -> Vec<Vec<u8>> {
+    let with_length = |message: Vec<u8>| [&(message.len() as u32).to_be_bytes()[..], &message].concat();
+    let mut in_session: Vec<Vec<u8>> = messages_in(REQUESTS).map(with_length).collect();
+    in_session.push(in_session.concat());
+    let words = ["ruok", "mntr", "cons", "wchp", "dump"].map(Vec::from);
+    let first_messages = messages_in(HANDSHAKES).map(with_length).chain(words);
+    let with_mode = |mode: u8| move |input: Vec<u8>| [vec![mode], input].concat();
+    in_session.into_iter().map(with_mode(0)).chain(first_messages.map(with_mode(1))).collect()
+}
 
 /// Connects a client, and sends the input.
-fn run_client(input: &[u8]) {
+pub(super) fn run(input: &[u8]) {
     // The lowest bit of the first byte is 0 if the client opens a session first. The other bits determine the number of
     // pieces into which the rest of the input is split.
     let Some((mode, input)) = input.split_first() else { return };
@@ -172,9 +151,8 @@ impl Client {
             }
             assert_eq!(header.xid, *xid, "replies arrive in the order of the requests");
             if let Some(opcode) = opcode {
-                ANSWERED.count(*opcode);
+                hits::count(format!("{opcode:?}"), if header.error == 0 { "succeeded" } else { "failed" });
                 if header.error == 0 {
-                    SUCCEEDED.count(*opcode);
                     Response::decode(*opcode, &mut reader).expect("the reply belongs to the operation");
                 }
             }
