@@ -3,7 +3,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    quorate/pod-checksum: ea22c818e70f2335
+    quorate/pod-checksum: a314804f3b922c77
   labels:
     app.kubernetes.io/name: quorate
   name: quorate

@@ -3,7 +3,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    quorate/pod-checksum: b8e0483aac30e74f
+    quorate/pod-checksum: 9077438ade5ac026
   labels:
     app.kubernetes.io/name: quorate
   name: quorate

@@ -3,7 +3,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    quorate/pod-checksum: 2e04dcb6cd82e7bb
+    quorate/pod-checksum: 4078e0f122cb679c
   labels:
     app.kubernetes.io/name: quorate
   name: quorate
