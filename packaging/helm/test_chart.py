@@ -15,7 +15,7 @@ HELM = Path(__file__).parent
 CHART = HELM / "quorate"
 MANIFESTS = HELM.parent / "kubernetes"
 
-RELEASES = ["eccdc6f0", "1bb3f034", "8d3bf350", "eadb1449"]
+RELEASES = ["eccdc6f0", "1bb3f034", "8d3bf350", "eadb1449", "fd90544b"]
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 
 ON = {"enabled": True}

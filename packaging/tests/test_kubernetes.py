@@ -21,8 +21,8 @@ from conftest import PROGRAM, REPOSITORY, build_image
 from containers import run, wait_until
 
 CHART = "packaging/helm/quorate"
-RELEASE = "eadb1449"
-RELEASED_IMAGE = "quorate:0.1.5"
+RELEASE = "fd90544b"
+RELEASED_IMAGE = "quorate:0.1.6"
 # Less than a pod takes to come back, and more than an election.
 PAUSE_MAX_SECONDS = 8
 SERVERS = [f"quorate-{number}.quorate-servers" for number in range(1, 6)]

@@ -270,7 +270,7 @@ async fn strict_consumers_outlast_all_misfortunes_in_any_order() {
 #[ignore = "needs a released program: tests/run --long misfortunes"]
 async fn strict_consumers_of_released_servers_outlast_all_misfortunes() {
     let all = [&REFUSALS[..], &DETOURS, &OUTAGES, &[RollingRestart, RestoredBackup]].concat();
-    check(1, Some(released_binary("eadb1449")), &all).await;
+    check(1, Some(released_binary("fd90544b")), &all).await;
 }
 
 #[tokio::test]

@@ -21,9 +21,9 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 /// The commits of the releases. The second has added tenants, the third takeovers, the fourth protected subtrees, the
-/// lock calls and labels of backups, the fifth the mark on the directory of a lock, and the sixth founding ids and
-/// copies.
-const RELEASES: [&str; 6] = [FIRST_RELEASE, "15481274", "eccdc6f0", "1bb3f034", "8d3bf350", "eadb1449"];
+/// lock calls and labels of backups, the fifth the mark on the directory of a lock, the sixth founding ids and
+/// copies, and the seventh authors and overruled recoveries.
+const RELEASES: [&str; 7] = [FIRST_RELEASE, "15481274", "eccdc6f0", "1bb3f034", "8d3bf350", "eadb1449", "fd90544b"];
 
 const FIRST_RELEASE: &str = "9f11184";
 
@@ -254,8 +254,7 @@ async fn check_takeover(release: &str, phase: &str) {
         Ensemble::start_with(EnsembleOptions { arguments, dir: Some(dir.clone()), ..EnsembleOptions::default() });
     ensemble.wait_until_serving(&[1, 2, 3]).await;
     ensemble.wait_until_converged().await;
-    // The other znodes include `/zookeeper/config`, with the addresses of this run.
-    recorded.tree["znodes"].as_array_mut().unwrap().retain(|znode| znode["path"].as_str().unwrap().starts_with("/app"));
+    keep_only_app(&mut recorded.tree);
     for id in 1..=3 {
         assert_same(&get(&ensemble.server(id).rest(), "/v1/tree/app?with=data,acl").await, &recorded.tree);
         assert!(!ensemble.server(id).log().contains("damaged"), "{}", ensemble.server(id).log());
@@ -382,6 +381,39 @@ async fn released_copies_of_a_queue_number_new_jobs_above_the_copied_ones() {
             assert_eq!(created.json()["path"], format!("{copy}/job-0000000005"), "{release}");
         }
     }
+}
+
+#[tokio::test]
+async fn released_majority_keeps_its_authors_and_its_verdict_on_a_recovery() {
+    for release in &RELEASES[6..] {
+        let home = unpack(release, "overruled");
+        let mut recorded = read_recorded(release, "overruled");
+        let dir = home.path().join("data");
+        assert_eq!(recorded.state["digest"], replay_digest(&dir.join("server-2")), "{release}");
+        // The recovered server starts first. Without their verdict, the others would wait for the operator's choice.
+        let arguments = vec!["--cluster-name".to_owned(), "released".to_owned()];
+        let mut ensemble = Ensemble::start_with(EnsembleOptions { arguments, dir: Some(dir), ..Default::default() });
+        ensemble.wait_until_serving(&[2, 3]).await;
+        assert!(!ensemble.wait_for_exit(1).success());
+
+        let rest = ensemble.server(2).rest();
+        keep_only_app(&mut recorded.tree);
+        assert_same(&get(&rest, "/v1/tree/app?with=data,acl&consistency=linearizable").await, &recorded.tree);
+        let history = get(&rest, "/v1/history/app?recursive=true").await;
+        let authors: Vec<&Value> = history["changes"].as_array().unwrap().iter().map(|it| &it["author"]).collect();
+        let anonymous = json!({"kind": "anonymous"});
+        let ann = json!({"kind": "unverified", "identity": "digest:ann"});
+        assert_eq!(authors, [&anonymous, &json!({"kind": "expiry"}), &anonymous, &ann, &anonymous], "{history}");
+
+        let tenants = unpack(release, "tenants");
+        let dump = quorate_command().args(["log", "dump"]).arg(tenants.path().join("data")).output().unwrap();
+        assert!(String::from_utf8_lossy(&dump.stdout).contains("jwt:local/alice"), "{dump:?}");
+    }
+}
+
+/// The other znodes of an ensemble include `/zookeeper/config`, with the addresses of the current run.
+fn keep_only_app(tree: &mut Value) {
+    tree["znodes"].as_array_mut().unwrap().retain(|znode| znode["path"].as_str().unwrap().starts_with("/app"));
 }
 
 fn assert_protected(server: &Server, top: &str) {

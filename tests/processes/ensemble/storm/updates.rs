@@ -36,8 +36,10 @@ const FIFTH_RELEASE: &str = "8d3bf350";
 
 const SIXTH_RELEASE: &str = "eadb1449";
 
-const RELEASES: [&str; 6] =
-    [FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE, FOURTH_RELEASE, FIFTH_RELEASE, SIXTH_RELEASE];
+const SEVENTH_RELEASE: &str = "fd90544b";
+
+const RELEASES: [&str; 7] =
+    [FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE, FOURTH_RELEASE, FIFTH_RELEASE, SIXTH_RELEASE, SEVENTH_RELEASE];
 
 async fn released_program(release: &'static str) -> PathBuf {
     tokio::task::spawn_blocking(move || released_binary(release)).await.unwrap()
@@ -93,8 +95,16 @@ async fn strict_rolling_update_from_the_sixth_release_works_with_leaders_of_both
 
 #[tokio::test]
 #[ignore = "needs the released programs: tests/run --long updates"]
-async fn strict_all_servers_go_back_to_the_sixth_release_and_are_updated_again() {
-    let storm = updating_storm("rolling return to eadb1449", SIXTH_RELEASE).await;
+async fn strict_rolling_update_from_the_seventh_release_works_with_leaders_of_both_versions() {
+    let storm = updating_storm("rolling update from fd90544b", SEVENTH_RELEASE).await;
+    let update = async |ensemble, _| run_blocking(ensemble, update_all_with_timeline).await;
+    check(&storm.run("all servers updated", update).await);
+}
+
+#[tokio::test]
+#[ignore = "needs the released programs: tests/run --long updates"]
+async fn strict_all_servers_go_back_to_the_seventh_release_and_are_updated_again() {
+    let storm = updating_storm("rolling return to fd90544b", SEVENTH_RELEASE).await;
     let update = async |ensemble, _| run_blocking(ensemble, update_all_twice).await;
     check(&storm.run("all servers updated twice", update).await);
 }
