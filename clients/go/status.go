@@ -2,8 +2,10 @@ package quorate
 
 import (
 	"context"
+	"math"
 	"strconv"
 	"strings"
+	"time"
 
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/codes"
@@ -16,6 +18,9 @@ import (
 const errorDomain = "quorate"
 
 const reasonPrefix = "ERROR_REASON_"
+
+// retryAfterMax is the range of retry_after_ms in the API. A longer delay is malformed, and would stop a watch forever.
+const retryAfterMax = math.MaxUint32 * time.Millisecond
 
 // statusReasons has two reasons for each status code: foreign if a proxy or the gRPC library sent the status, and
 // unknown if a server of Quorate sent a reason that is newer than this client.
@@ -53,11 +58,18 @@ func errorOfStatus(err error) (e *Error, isOfServer bool) {
 				info = detail
 			}
 		case *errdetails.RetryInfo:
-			e.RetryAfter = detail.GetRetryDelay().AsDuration()
+			if delay := detail.GetRetryDelay().AsDuration(); 0 <= delay && delay <= retryAfterMax {
+				e.RetryAfter = delay
+			}
 		}
 	}
+	reasons, isDefined := statusReasons[received.Code()]
+	if !isDefined {
+		// The gRPC library passes any number on.
+		reasons = statusReasons[codes.Unknown]
+	}
 	if info == nil {
-		e.Reason = statusReasons[received.Code()].foreign
+		e.Reason = reasons.foreign
 		if isResetWithCancel(received) {
 			e.Reason = ErrConnectionLost
 		}
@@ -69,7 +81,7 @@ func errorOfStatus(err error) (e *Error, isOfServer bool) {
 	}
 	e.Reason, e.Name = Reason(info.GetReason()), info.GetMetadata()["name"]
 	if _, isKnown := quoratepb.ErrorReason_value[reasonPrefix+info.GetReason()]; !isKnown {
-		e.Reason, e.Name = statusReasons[received.Code()].unknown, info.GetReason()
+		e.Reason, e.Name = reasons.unknown, info.GetReason()
 	}
 	e.Path = info.GetMetadata()["path"]
 	e.Zxid = numberIn(info, "zxid")

@@ -18,6 +18,9 @@ export interface ErrorDetails {
 
 const DOMAIN = "quorate";
 
+/** The range of `retry_after_ms` in the API. A longer delay is malformed, and would stop a watch forever. */
+const RETRY_AFTER_MAX_MS = 2 ** 32 - 1;
+
 /** Returns the details of an error; undefined if it does not come from a Quorate server, or if they are malformed. */
 export function readErrorDetails(error: ConnectError): ErrorDetails | undefined {
   try {
@@ -49,7 +52,7 @@ function decodeDetails(error: ConnectError): ErrorDetails | undefined {
     clusterId: number("cluster_id"),
     timelineId: number("timeline_id"),
     zxid: number("zxid"),
-    ...(delay && { retryAfterMs: toMilliseconds(fromBinary(DurationSchema, delay)) }),
+    ...(delay && { retryAfterMs: toRetryAfterMs(fromBinary(DurationSchema, delay)) }),
   };
 }
 
@@ -77,6 +80,7 @@ function text(fields: Map<number, Uint8Array[]>, number: number): string {
   return new TextDecoder().decode(fields.get(number)?.[0]);
 }
 
-function toMilliseconds({ seconds, nanos }: Duration): number {
-  return Number(seconds) * 1000 + nanos / 1e6;
+function toRetryAfterMs({ seconds, nanos }: Duration): number | undefined {
+  const milliseconds = Number(seconds) * 1000 + nanos / 1e6;
+  return milliseconds >= 0 && milliseconds <= RETRY_AFTER_MAX_MS ? milliseconds : undefined;
 }

@@ -181,17 +181,24 @@ const REASONS_BY_CODE: Record<Code, readonly [Reason, Reason]> = {
 };
 
 /**
- * How the Connect library reports a response in gRPC-Web that ends within a message. Its code is `InvalidArgument`, so
- * only this text tells it from a refused request.
+ * How the Connect library reports a response in gRPC-Web that ends within a message, or that has neither a message nor
+ * a failure that it can read. Its codes are `InvalidArgument` and `Unimplemented`, so only these texts tell such a
+ * response from a refused request.
  */
-const CUT_WITHIN_MESSAGE = "protocol error: incomplete envelope";
+const INCOMPLETE_RESPONSE = new Set(["protocol error: incomplete envelope", "missing message", "missing trailer"]);
+
+/** Returns the code of a status. In gRPC-Web, the Connect library takes any number from the details, and `7x` for 7. */
+function codeOf({ code, rawMessage, metadata }: ConnectError): Code {
+  if (INCOMPLETE_RESPONSE.has(rawMessage)) return Code.Unavailable;
+  const sent = metadata.get("grpc-status") ?? String(code);
+  return code in REASONS_BY_CODE && sent === String(code) ? code : Code.Unknown;
+}
 
 /** Returns the error for the status of a gRPC call. */
 export function errorOfStatus(failure: unknown, isWrite = false): QuorateError {
   const status = ConnectError.from(failure);
   const details = readErrorDetails(status);
-  const code = status.rawMessage === CUT_WITHIN_MESSAGE ? Code.Unavailable : status.code;
-  const [foreignReason, nearestReason] = REASONS_BY_CODE[code];
+  const [foreignReason, nearestReason] = REASONS_BY_CODE[codeOf(status)];
   if (!details) {
     // A busy proxy may have passed the request on.
     const isInDoubt = UNDECIDED.has(foreignReason) || foreignReason === "THROTTLED";

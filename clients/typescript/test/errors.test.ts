@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { BinaryWriter } from "@bufbuild/protobuf/wire";
 import { Code, ConnectError } from "@connectrpc/connect";
 
-import { errorOfStatus, QuorateError } from "../src/errors.js";
+import { errorOfStatus, QuorateError, type Reason } from "../src/errors.js";
 import { Client as WebClient } from "../src/web.js";
 import { Clock } from "./clock.js";
 import { status } from "./fake.js";
@@ -47,6 +48,54 @@ test("a response in gRPC-Web that ends within a message counts as a lost connect
   // Too short for another attempt at a write.
   const write = client.create("/a", null, { timeoutMs: 100 });
   await assert.rejects(write, { reason: "CONNECTION_LOST", maybeApplied: true });
+});
+
+test("a malformed status in gRPC-Web leaves a write in doubt", async (context) => {
+  new Clock(context);
+  const details = "grpc-status-details-bin";
+  const cases: Record<string, [Reason, Record<string, string>]> = {
+    // The Connect library replaces this status with `DataLoss`.
+    "details that are not base64": ["PROTOCOL", { "grpc-status": "14", [details]: "!" }],
+    "invalid details": ["PROTOCOL", { "grpc-status": "14", [details]: "////" }],
+    "details without a code": ["CONNECTION_LOST", { "grpc-status": "14", [details]: "EgF4" }],
+    "details with the code 7": ["CONNECTION_LOST", { "grpc-status": "14", [details]: "CAc" }],
+    "details with the code 99": ["CONNECTION_LOST", { "grpc-status": "99", [details]: "CGM" }],
+    "status that is no number": ["CONNECTION_LOST", { "grpc-status": "7x" }],
+    "invalid message": ["CONNECTION_LOST", { "grpc-status": "7", "grpc-message": "100%" }],
+  };
+  let response: Response;
+  context.mock.method(globalThis, "fetch", async () => response);
+  for (const [name, [reason, fields]] of Object.entries(cases)) {
+    const text = Object.entries(fields)
+      .map(([field, value]) => `${field}: ${value}\r\n`)
+      .join("");
+    const trailers = Buffer.concat([Buffer.of(0x80, 0, 0, 0, text.length), Buffer.from(text)]);
+    const responses = { headers: new Response("", { headers: fields }), trailers: new Response(trailers) };
+    for (const [place, next] of Object.entries(responses)) {
+      await context.test(`${name}, in the ${place}`, async (context) => {
+        response = next;
+        const client = new WebClient("http://server.test:1");
+        context.after(() => client.close());
+        // Too short for another attempt at a write.
+        await assert.rejects(client.create("/a", null, { timeoutMs: 100 }), { reason, maybeApplied: true });
+      });
+    }
+  }
+});
+
+test("a malformed detail, or a delay out of range, is ignored", () => {
+  const errorWith = (name: string, value: Uint8Array): QuorateError => {
+    const failure = status(Code.Unavailable, "UNAVAILABLE");
+    failure.details.unshift({ type: `google.rpc.${name}`, value });
+    return errorOfStatus(failure, true);
+  };
+  for (const name of ["ErrorInfo", "RetryInfo"]) {
+    assert.deepEqual({ ...errorWith(name, Uint8Array.of(255)) }, { reason: "CONNECTION_LOST", maybeApplied: true });
+  }
+  for (const seconds of [-1n, 2n ** 63n - 1n]) {
+    const info = new BinaryWriter().tag(1, 2).fork().tag(1, 0).int64(seconds).join().finish();
+    assert.deepEqual({ ...errorWith("RetryInfo", info) }, { reason: "UNAVAILABLE", maybeApplied: true });
+  }
 });
 
 test("only a write can be in doubt, and the server's statement decides", () => {

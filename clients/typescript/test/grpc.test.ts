@@ -127,6 +127,11 @@ function noNode(): Record<string, string> {
   return { ...trailersOf(status(Code.NotFound, "NO_NODE")), "grpc-message": "caf%C3%A9 100%" };
 }
 
+/** A status with these encoded details, as headers or trailers. */
+function refusal(details: string): Record<string, string> {
+  return { "grpc-status": "7", "grpc-message": "not today", "grpc-status-details-bin": details };
+}
+
 test("a failed call has the reason of its status, or of the broken connection", async (context) => {
   new Clock(context);
   // Too short for another attempt at a write.
@@ -137,7 +142,12 @@ test("a failed call has the reason of its status, or of the broken connection", 
     "status after the reply": ["NO_NODE: café 100%", (stream) => reply(stream, [], noNode())],
     "status without a reply": ["NO_NODE: café 100%", only(noNode())],
     "unknown status": ["CONNECTION_LOST", only({ "grpc-status": "99" })],
-    "invalid details": ["CONNECTION_LOST", only({ "grpc-status": "5", "grpc-status-details-bin": "////" })],
+    "status that is not decimal": ["CONNECTION_LOST", only({ "grpc-status": "0x7" })],
+    "status that is no number": ["CONNECTION_LOST", (stream) => reply(stream, [], { "grpc-status": "x" })],
+    "details that are not base64": ["NO_AUTH: not today", only(refusal("!"))],
+    "trailers that are not base64": ["NO_AUTH: not today", (stream) => reply(stream, [], refusal("!"))],
+    "invalid details": ["NO_AUTH: not today", only(refusal("////"))],
+    "invalid details in trailers": ["NO_AUTH: not today", (stream) => reply(stream, [], refusal("////"))],
     "invalid zxid": ["PROTOCOL", only(trailersOf(status(Code.NotFound, "NO_NODE", { zxid: "x" })))],
     "no status": ["CONNECTION_LOST", (stream) => reply(stream, [encode(get.output, {})], {})],
     "invalid message": ["CONNECTION_LOST", (stream) => reply(stream, [prefix(1), Buffer.of(255)])],

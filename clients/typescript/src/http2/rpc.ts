@@ -166,14 +166,14 @@ export class Rpc {
       return new ConnectError("the reply ends within a message", Code.Internal);
     }
     if (status === "0") return undefined;
-    const code = Number(status);
+    const code = /^\d+$/.test(String(status)) ? Number(status) : Code.Unknown;
     const error = new ConnectError(decodePercent(String(message)), code in Code ? code : Code.Unknown, this.#metadata);
     try {
       if (details) error.details = readStatusDetails(Buffer.from(String(details), "base64"));
-      return error;
-    } catch (malformed) {
-      return ConnectError.from(malformed, Code.Internal);
+    } catch {
+      // The code and the message are still of use.
     }
+    return error;
   }
 }
 

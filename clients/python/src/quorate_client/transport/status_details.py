@@ -14,6 +14,9 @@ from google.protobuf.descriptor_pb2 import FileDescriptorProto
 DOMAIN = "quorate"
 """Domain of the reasons of Quorate's servers."""
 
+RETRY_AFTER_MAX = (2**32 - 1) / 1000
+"""The range of `retry_after_ms` in the API, in seconds. A longer delay is malformed, and would stop a watch forever."""
+
 _FILE = """
 name: "google/rpc/details.proto"  package: "google.rpc"  syntax: "proto3"
 dependency: "google/protobuf/any.proto"  dependency: "google/protobuf/duration.proto"
@@ -70,5 +73,6 @@ def parse(encoded: bytes) -> StatusDetails:
                 reason, metadata = info.reason, {entry.key: entry.value for entry in info.metadata}
         elif detail.type_url.endswith("/google.rpc.RetryInfo"):
             delay = _RetryInfo.FromString(detail.value).retry_delay
-            retry_after = delay.seconds + delay.nanos / 1e9
+            seconds = delay.seconds + delay.nanos / 1e9
+            retry_after = seconds if 0 <= seconds <= RETRY_AFTER_MAX else None
     return StatusDetails(reason, metadata, retry_after)

@@ -24,6 +24,12 @@ public final class GrpcFailures {
 
   private static final String REASON_PREFIX = "ERROR_REASON_";
 
+  /**
+   * The range of {@code retry_after_ms} in the API. A longer delay is malformed, and would stop a
+   * watch forever.
+   */
+  private static final long RETRY_AFTER_MAX_MS = 0xffff_ffffL;
+
   static {
     // The library with com.google.rpc has no module name, so build tools put it on the class path
     // even if this client is on the module path.
@@ -134,8 +140,13 @@ public final class GrpcFailures {
     return Optional.empty();
   }
 
-  private static Duration retryDelay(RetryInfo info) {
+  /** Returns null if the delay is out of range. */
+  private static @Nullable Duration retryDelay(RetryInfo info) {
     var delay = info.getRetryDelay();
+    double millis = delay.getSeconds() * 1e3 + delay.getNanos() / 1e6;
+    if (millis < 0 || millis > RETRY_AFTER_MAX_MS) {
+      return null;
+    }
     return Duration.ofSeconds(delay.getSeconds(), delay.getNanos());
   }
 

@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNull;
 
 import com.google.protobuf.Any;
+import com.google.protobuf.ByteString;
 import com.google.protobuf.Duration;
 import com.google.rpc.ErrorInfo;
 import com.google.rpc.RetryInfo;
@@ -11,11 +12,13 @@ import io.github.quorate.client.Failure;
 import io.github.quorate.client.Reason;
 import io.github.quorate.client.internal.proto.CommonProto.ErrorReason;
 import io.github.quorate.client.internal.proto.CommonProto.ReplyHeader;
+import io.grpc.Metadata;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
 import io.grpc.protobuf.StatusProto;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 
 class GrpcFailuresTest {
@@ -69,6 +72,37 @@ class GrpcFailuresTest {
     assertEquals(header, GrpcFailures.headerOf(status(Status.Code.OUT_OF_RANGE, info.build())));
     var foreign = status(Status.Code.OUT_OF_RANGE, info.setDomain("example.org").build());
     assertEquals(ReplyHeader.getDefaultInstance(), GrpcFailures.headerOf(foreign));
+  }
+
+  private static Failure failureWith(Any first, Any second) {
+    var status = com.google.rpc.Status.newBuilder().setCode(Status.Code.UNAVAILABLE.value());
+    status.addDetails(first).addDetails(second);
+    return GrpcFailures.ofStatus(StatusProto.toStatusRuntimeException(status.build())).failure();
+  }
+
+  @Test
+  void malformedDetailsAreIgnored() {
+    byte[] malformed = {-1};
+    var trailers = new Metadata();
+    trailers.put(
+        Metadata.Key.of("grpc-status-details-bin", Metadata.BINARY_BYTE_MARSHALLER), malformed);
+    var refusal = Status.PERMISSION_DENIED.withDescription("text").asRuntimeException(trailers);
+    assertEquals(new Failure(Reason.NO_AUTH, "text"), GrpcFailures.ofStatus(refusal).failure());
+
+    Any info = Any.pack(info("UNAVAILABLE").build());
+    Any retry = Any.pack(RetryInfo.getDefaultInstance());
+    Any badInfo = info.toBuilder().setValue(ByteString.copyFrom(malformed)).build();
+    Any badRetry = retry.toBuilder().setValue(ByteString.copyFrom(malformed)).build();
+    assertEquals(Reason.CONNECTION_LOST, failureWith(badInfo, retry).reason());
+    assertNull(failureWith(info, badRetry).retryAfter());
+  }
+
+  @ParameterizedTest
+  @CsvSource({"-1, 0", "9223372036854775807, 0", "9223372036854775807, 2000000000"})
+  void delayOutOfRangeIsIgnored(long seconds, int nanos) {
+    var delay = Duration.newBuilder().setSeconds(seconds).setNanos(nanos);
+    Any retry = Any.pack(RetryInfo.newBuilder().setRetryDelay(delay).build());
+    assertNull(failureWith(Any.pack(info("UNAVAILABLE").build()), retry).retryAfter());
   }
 
   @Test

@@ -64,7 +64,11 @@ final class GrpcHeaders {
     var details = Metadata.Key.of("grpc-status-details-bin", Metadata.BINARY_BYTE_MARSHALLER);
     String encoded = headers.get(details.name());
     if (encoded != null) {
-      metadata.put(details, Base64.getDecoder().decode(encoded));
+      try {
+        metadata.put(details, Base64.getDecoder().decode(encoded));
+      } catch (IllegalArgumentException e) {
+        // The code and the message are still of use.
+      }
     }
     return metadata;
   }

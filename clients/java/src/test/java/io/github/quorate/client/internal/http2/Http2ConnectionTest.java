@@ -26,8 +26,11 @@ import java.nio.BufferUnderflowException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.HashMap;
 import java.util.HashSet;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
@@ -335,6 +338,33 @@ class Http2ConnectionTest {
     peer.send(Frames.DATA, Frames.FLAG_END_STREAM, 1, new byte[100]);
     assertEquals(code, call.status.get().getCode());
     assertEquals(1, peer.receiveAll(Frames.RST_STREAM).size());
+  }
+
+  @ParameterizedTest
+  @CsvSource({
+    "grpc-status-details-bin, !, PERMISSION_DENIED, not today",
+    "grpc-message, %zz 100%, PERMISSION_DENIED, %zz 100%",
+    "grpc-status, 7x, UNKNOWN,",
+    "grpc-status, 99, UNKNOWN,"
+  })
+  void malformedStatusEndsOnlyItsCall(String name, String value, Status.Code code, String message)
+      throws Exception {
+    var fields = new HashMap<>(Map.of("grpc-status", "7", "grpc-message", "not today"));
+    fields.put(name, value);
+    List<Call> calls = List.of(new Call(0, 1), new Call(0, 1));
+    int flags = Frames.FLAG_END_HEADERS | Frames.FLAG_END_STREAM;
+    peer.sendHeaders(1);
+    peer.send(Frames.HEADERS, flags, 1, Hpack.encode(fields));
+    var trailersOnly = new LinkedHashMap<>(Map.of(":status", "200"));
+    trailersOnly.putAll(fields);
+    peer.send(Frames.HEADERS, flags, 3, Hpack.encode(trailersOnly));
+    for (Call call : calls) {
+      assertEquals(code, call.status.get().getCode());
+      if (message != null) {
+        assertEquals(message, call.status.get().getDescription());
+      }
+    }
+    assertTrue(connection.isOpen());
   }
 
   private static Stream<byte[]> endsOfAStream() {
