@@ -297,7 +297,8 @@ mod tests {
     async fn wait_beyond_the_deadline_prevents_a_retry() {
         let client = FakeEnsemble::default().client();
         let deadline = Instant::now() + Duration::from_secs(10);
-        for (seconds, can_retry) in [(5, true), (11, false), (i64::MAX, false)] {
+        // The last delay is out of range, and ignored.
+        for (seconds, expected, can_retry) in [(5, Some(5), true), (11, Some(11), false), (i64::MAX, None, true)] {
             let mut retry = pb::RetryInfo::default();
             retry.retry_delay.get_or_insert_default().seconds = seconds;
             let mut status = pb::Status::default();
@@ -306,7 +307,7 @@ mod tests {
             status.details[0].value = retry.encode_to_vec();
             let details = status.encode_to_vec().into();
             let error = Error::from(tonic::Status::with_details(tonic::Code::Unavailable, "busy", details));
-            assert_eq!(error.retry_after().map(|wait| wait.as_secs()), u64::try_from(seconds).ok());
+            assert_eq!(error.retry_after().map(|wait| wait.as_secs()), expected);
             assert_eq!(wait_before_retry(&client.core, &error, 1, true, deadline).is_some(), can_retry, "{seconds}");
         }
     }

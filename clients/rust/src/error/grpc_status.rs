@@ -1,6 +1,8 @@
 //! Conversion of gRPC statuses to `Error`. The statuses come from Quorate servers, from proxies and from the gRPC
 //! library.
 
+use std::time::Duration;
+
 use quorate_proto::v1;
 use tonic_types::StatusExt as _;
 
@@ -9,6 +11,9 @@ use super::{Body, Error};
 
 /// Domain of Quorate's reasons in `google.rpc.ErrorInfo`.
 const DOMAIN: &str = "quorate";
+
+/// The range of `retry_after_ms` in the API. A longer delay is malformed, and would stop a watch forever.
+const RETRY_AFTER_MAX: Duration = Duration::from_millis(u32::MAX as u64);
 
 impl From<tonic::Status> for Error {
     fn from(status: tonic::Status) -> Error {
@@ -29,13 +34,14 @@ impl From<tonic::Status> for Error {
             },
             None => (reason_of_foreign_status(&status), None),
         };
+        let retry_delay = status.get_details_retry_info().and_then(|retry| retry.retry_delay);
         Error(Box::new(Body {
             reason,
             name,
             message: message_of(&status),
             path: metadata("path"),
             tenants: metadata("tenants").iter().flat_map(|names| names.split(", ")).map(str::to_owned).collect(),
-            retry_after: status.get_details_retry_info().and_then(|retry| retry.retry_delay),
+            retry_after: retry_delay.filter(|delay| *delay <= RETRY_AFTER_MAX),
             zxid: number("zxid"),
             header: number("cluster_id").map(header),
             maybe_applied: false,
