@@ -18,7 +18,7 @@ pub(crate) use self::subtree::{Subtree, Znode, borders_among};
 pub(crate) use self::unchanged::{Cause, Unchanged, print_list};
 use crate::acl_entries::only_for_top;
 use crate::concurrent_requests::IN_FLIGHT_MAX;
-use crate::exposure::lineage_of;
+use crate::exposure::{lineage_of, lineages_of};
 use crate::report::print_message;
 
 /// Maximum number of passes over a subtree. Further passes would only find znodes that clients keep creating with ACLs of
@@ -128,7 +128,7 @@ impl AclRewrite {
         mut changes: Vec<(&'a Znode, Acl)>,
     ) -> Result<(bool, bool), Error> {
         if self.hides_past {
-            let mut above: HashSet<&str> = changes.iter().flat_map(|(znode, _)| lineage_of(&znode.path)).collect();
+            let mut above = lineages_of(changes.iter().map(|(znode, _)| &*znode.path));
             // An interrupted command may have left only this to do.
             above.extend(self.changed.is_empty().then_some(&*subtree.top().path));
             changes.iter().for_each(|(znode, _)| _ = above.remove(&*znode.path));

@@ -60,6 +60,15 @@ pub(crate) fn lineage_of(path: &str) -> impl Iterator<Item = &str> {
     successors(Some(path), |path| parent_of(path))
 }
 
+/// The paths and those of their ancestors. An ancestor that they share is visited once.
+pub(crate) fn lineages_of<'a>(paths: impl Iterator<Item = &'a str>) -> HashSet<&'a str> {
+    let mut all = HashSet::new();
+    for path in paths {
+        lineage_of(path).take_while(|path| all.insert(*path)).for_each(drop);
+    }
+    all
+}
+
 pub(crate) fn is_at_or_below(path: &str, top: &str) -> bool {
     path.strip_prefix(top.trim_end_matches('/')).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }

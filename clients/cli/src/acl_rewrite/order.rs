@@ -5,7 +5,6 @@
 //! znodes get their new ACL.
 
 use std::cell::Cell;
-use std::collections::HashSet;
 
 use futures_util::StreamExt as _;
 use indicatif::ProgressFinish;
@@ -15,7 +14,7 @@ use super::Znode;
 use crate::acl_entries::{ACL_ENTRIES_MAX, acl_bytes, is_personal, names, only_for_top};
 use crate::commands::import::progress_bar;
 use crate::concurrent_requests::send_until_failure;
-use crate::exposure::lineage_of;
+use crate::exposure::{lineage_of, lineages_of, parent_of};
 use crate::precondition::ANY_VERSION;
 
 /// Limits of a multi that all servers accept.
@@ -106,7 +105,7 @@ pub(crate) async fn set_in_order(
     }
 
     let own = client.who_am_i().await?.identities;
-    let parents: HashSet<&str> = changes.iter().flat_map(|(znode, _)| lineage_of(&znode.path).skip(1)).collect();
+    let parents = lineages_of(changes.iter().filter_map(|(znode, _)| parent_of(&znode.path)));
     let progress = progress_bar(changes.len()).with_finish(ProgressFinish::AndClear);
     let (has_failed, mut results) = (Cell::new(false), Vec::new());
     // Each level waits for the one before it, because a broken connection can reorder concurrent requests.

@@ -1,6 +1,6 @@
 //! `Plan`: the difference between the wanted znodes and the present ones.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use quorate_client::{Acl, CreateMode, Error, Reason, TreeNode};
@@ -11,7 +11,7 @@ use crate::acl_entries::{acl_bytes, for_descendants};
 use crate::commands::export_document::ImportedZnode;
 use crate::commands::import::destination::unprotected;
 use crate::exit::Failure;
-use crate::exposure::{lineage_of, parent_of};
+use crate::exposure::{lineage_of, lineages_of, parent_of};
 
 #[derive(Clone, Copy)]
 pub(crate) enum Change<'a> {
@@ -106,7 +106,7 @@ impl<'a> Plan<'a> {
     }
 
     fn prune(&mut self, source: &Wanted, present: &'a Present) {
-        let wanted: HashSet<&str> = source.nodes.iter().flat_map(|node| lineage_of(&node.path)).collect();
+        let wanted = lineages_of(source.nodes.iter().map(|node| &*node.path));
         let foreign = |path: &'a str| match present.foreign.get(path) {
             // Some clients make all parents containers, so one that the source has is an ordinary directory.
             None | Some(Kept::Container | Kept::Ttl) if wanted.contains(path) => None,

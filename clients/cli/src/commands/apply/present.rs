@@ -55,7 +55,7 @@ pub(crate) struct Present {
     /// these versions notices any run on an ancestor that has committed since the subtree was read.
     pub(crate) ancestors: Vec<(String, u64)>,
     /// The ACLs of the ancestors that exist; empty if the caller may not read one.
-    above: HashMap<String, Acl>,
+    above: BTreeMap<String, Acl>,
 }
 
 impl Present {

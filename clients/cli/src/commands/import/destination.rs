@@ -1,6 +1,6 @@
 //! `Destination`: the ACLs at the place of an import, compared with those in the file.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::{StreamExt as _, stream};
 use quorate_client::{Acl, Client, Error, Reason};
@@ -10,12 +10,12 @@ use crate::acl_rewrite::print_list;
 use crate::commands::export_document::ImportedZnode;
 use crate::concurrent_requests::IN_FLIGHT_MAX;
 use crate::exit::Failure;
-use crate::exposure::lineage_of;
+use crate::exposure::{lineage_of, lineages_of};
 
 pub(crate) struct Destination<'a> {
     client: &'a Client,
     /// By absolute path, since a protection can begin above a chroot. An ACL that the caller may not read is empty.
-    existing: HashMap<String, Acl>,
+    existing: BTreeMap<String, Acl>,
 }
 
 impl<'a> Destination<'a> {
@@ -24,12 +24,12 @@ impl<'a> Destination<'a> {
         let (outside, absolute) =
             (&client.outside_chroot("/").0, |node: &ImportedZnode| client.outside_chroot(&node.path).1);
         let with_acl: Vec<String> = nodes.iter().filter(|node| node.acl.is_some()).map(absolute).collect();
-        let mut paths: HashSet<&str> = with_acl.iter().flat_map(|path| lineage_of(path)).collect();
+        let mut paths = lineages_of(with_acl.iter().map(String::as_str));
         for node in nodes.iter().filter(|node| are_new && node.path != "/") {
             paths.remove(&*absolute(node));
         }
         let reads = paths.into_iter().map(|path| async move { (path, outside.acl(path).await) });
-        let (mut reads, mut existing) = (stream::iter(reads).buffered(IN_FLIGHT_MAX), HashMap::new());
+        let (mut reads, mut existing) = (stream::iter(reads).buffered(IN_FLIGHT_MAX), BTreeMap::new());
         while let Some((path, read)) = reads.next().await {
             let acl = match read {
                 Err(error) if error.reason() == Reason::NoNode => continue,

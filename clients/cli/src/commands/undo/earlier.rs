@@ -11,7 +11,7 @@ use crate::commands::export_acls::OpenAcls;
 use crate::commands::export_document::ImportedZnode;
 use crate::commands::import::counters::{self, LOCK_DIRECTORY};
 use crate::exit::Failure;
-use crate::exposure::{lineage_of, parent_of};
+use crate::exposure::{lineages_of, parent_of};
 use crate::hidden_znodes::HiddenZnodes;
 use crate::report::print_message;
 use crate::state::State;
@@ -100,7 +100,7 @@ fn select(subtree: Vec<TreeNode>, present: &Present) -> (Vec<TreeNode>, BTreeSet
     let still_exists =
         |znode: &TreeNode| present.znodes.get(&znode.path).is_some_and(|now| now.stat.czxid == znode.stat.czxid);
     let needed = subtree.iter().filter(|znode| is_persistent(znode) || still_exists(znode));
-    let paths: HashSet<String> = needed.flat_map(|znode| lineage_of(&znode.path)).map(str::to_owned).collect();
+    let paths: HashSet<String> = lineages_of(needed.map(|znode| &*znode.path)).into_iter().map(str::to_owned).collect();
     let (wanted, others): (Vec<_>, Vec<_>) = subtree.into_iter().partition(|znode| paths.contains(&znode.path));
     let other_paths: HashSet<&str> = others.iter().map(|znode| znode.path.as_str()).collect();
     let is_top = |path: &str| !parent_of(path).is_some_and(|parent| other_paths.contains(parent));
