@@ -62,7 +62,7 @@ impl<T> RwLock<T> {
     }
 }
 
-/// An exclusive guard of `parking_lot`. These cannot leave their thread, so each is counted and dropped on the same one.
+/// An exclusive guard of `parking_lot`. It cannot be sent, so it is counted and dropped on the same thread.
 #[derive(Debug)]
 #[must_use = "the lock is released when the guard is dropped"]
 pub struct Guard<G>(G);

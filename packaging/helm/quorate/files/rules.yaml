@@ -359,8 +359,8 @@ groups:
         annotations:
           summary: "requests to {{ $labels.instance }} have failed with a panic"
           action: >-
-            The process goes on serving. Search its log for `panicked at`, and report that line as a bug, with the output
-            of `quorate version`.
+            The process goes on serving. Search its log for `panicked at`, and report that line as a bug, with the
+            output of `quorate version`.
           runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/trouble.md#a-panic
 
       - alert: QuorateConnectionsRefused

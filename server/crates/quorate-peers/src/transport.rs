@@ -1,6 +1,7 @@
 //! `Peers`: the interface of the transport to the driver.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::Arc;
 use std::task::Waker;
 
@@ -152,9 +153,9 @@ impl Peers {
             is_wanted
         });
         for server in wanted {
-            if !links.contains_key(&server) {
+            if let Entry::Vacant(missing) = links.entry(server) {
                 let (shared, link) = (Arc::clone(&self.shared), Arc::new(Link::default()));
-                links.insert(server, Arc::clone(&link));
+                missing.insert(Arc::clone(&link));
                 self.spawn(async move { link::maintain(&shared, server, &link).await });
             }
         }

@@ -19,7 +19,10 @@ const VERSIONS: [Version; 5] = [Version::Http2, Version::Http2, Version::Http2, 
 static DOCUMENT: LazyLock<Value> = LazyLock::new(|| {
     let mut document = serde_json::to_value(quorate_gateway::openapi()).expect("the document can be serialized");
     // The routes that the document leaves out.
-    let with_one_of = |names: Vec<&str>| json!({"get": {"parameters": [{"name": "file", "in": "path", "required": true, "schema": {"enum": names}}]}});
+    let with_one_of = |names: Vec<&str>| {
+        let file = json!({"name": "file", "in": "path", "required": true, "schema": {"enum": names}});
+        json!({"get": {"parameters": [file]}})
+    };
     document["paths"]["/console/{file}"] = with_one_of(vec!["", "index.html", "api/watch.js"]);
     document["paths"]["/commands/{file}"] = with_one_of(quorate_zookeeper::commands::names().collect());
     document

@@ -1,4 +1,4 @@
-//! Verifies tokens. The input is the header and the claims in two lines, which get a valid signature, so that all
+//! Verifies tokens. The input is a line with the header, then the claims. They get a valid signature, so that all
 //! checks of the claims are reached. The input is also tried as a whole token, and as the value of `Authorization`.
 
 use std::fs;
@@ -45,7 +45,8 @@ const SEEDS: [&str; 5] = [
 {"iss":"local","sub":"é","aud":["x","quorate"],"iat":NOW.5,"nbf":0,"exp":SOON,"scope":"znode:read a","roles":["r"]}"#,
     r#"{"alg":"Ed25519","typ":"application/JWT"}
 {"iss":"https://login.example","sub":"1","email":"a@b.example","email_verified":true,"aud":"other","iat":NOW,"exp":SOON,
-"groups":["/teams/shop","/teams/bank","x"],"realm_access":{"roles":["quorate-a-team","admins"]},"permissions":["znode:write"]}"#,
+"groups":["/teams/shop","/teams/bank","x"],"realm_access":{"roles":["quorate-a-team","admins"]},
+"permissions":["znode:write"]}"#,
     r#"{"alg":"RS256","kid":"1","crit":[]}
 {"iss":"https://login.example","sub":"1","service":["s"],"aud":"quorate","iat":NOW,"exp":SOON,"scp":"a b","cnf":{}}"#,
     "Basic Ym9iOnNlY3JldA==",
