@@ -143,7 +143,9 @@ async fn deleteall_uses_batches_if_the_acls_do_not_fit_into_one_txn() {
         let refused = server.rest().send(Method::DELETE, "/v1/znodes/big?recursive=true", &[], "").await.unwrap();
         assert_eq!(refused.reason(), "TOO_LARGE");
         assert!(refused.json()["detail"].as_str().unwrap().ends_with("delete parts of it first"), "{refused:?}");
-        assert_eq!(cli.json(&["deleteall", "/big", "--yes"]), json!({"path": "/big", "deleted": znodes}));
+        let output = cli.run(&["deleteall", "/big", "--yes"]);
+        let expected = format!("the subtree does not fit into one txn, so it needs batches\n{znodes} znodes deleted\n");
+        assert_eq!((output.code, output.stderr), (0, expected));
     }
 }
 

@@ -19,7 +19,7 @@ Examples:
 
 pub(crate) const DELETEALL_EXAMPLES: &str = "\
 Examples:
-  quorate deleteall /app          asks, then deletes the subtree in one txn
+  quorate deleteall /app          asks, then deletes the subtree, in one txn if it fits
   quorate deleteall /app --yes    does not ask
   quorate deleteall /big -b 100   deletes 100 znodes in each txn";
 
@@ -103,7 +103,10 @@ impl DeleteAll {
             }
             // The argument 0 stands for the upper limit of the servers.
             match client.delete(&self.path).recursive(0).await {
-                Err(error) if exceeds_one_txn(&error) => batch = Some(BATCH_DEFAULT),
+                Err(error) if exceeds_one_txn(&error) => {
+                    print_message("the subtree does not fit into one txn, so it needs batches");
+                    batch = Some(BATCH_DEFAULT);
+                }
                 outcome => break outcome?.count.into(),
             }
         };
