@@ -5,12 +5,16 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::TryStreamExt as _;
 use futures_util::future::join_all;
 use http::{Method, Request, StatusCode};
 use quorate_client::recipes::{Guard, Lock};
 use quorate_client::{Client, Reason, Session};
 use quorate_jute::Request as ZooKeeperRequest;
 use quorate_proto::v1;
+use quorate_proto::v1::channel_item::Item;
+use quorate_proto::v1::channel_operation::Operation;
+use quorate_proto::v1::channel_reply::Result as Outcome;
 use quorate_tests::harness::zookeeper::Connection;
 use quorate_tests::harness::{
     Gateway, RestClient, Server, ServerOptions, SseReader, WAIT_MAX, free_address, http2, wait,
@@ -116,6 +120,35 @@ async fn panic_in_a_grpc_handler_ends_only_its_call() {
 }
 
 #[tokio::test]
+async fn panic_in_an_operation_leaves_its_channel_open() {
+    let mut server = start_server("3", Vec::new());
+    let mut grpc = GrpcClient::connect(&server).await;
+    let mut send = async |operations: Vec<Operation>| {
+        let numbered = |(operation, id)| v1::ChannelOperation { id, operation: Some(operation), timeout_ms: 0 };
+        let operations = operations.into_iter().zip(1..).map(numbered).collect();
+        let request = v1::ChannelRequest { operations, ..Default::default() };
+        let responses = grpc.sessions.channel(tokio_stream::once(request)).await?.into_inner();
+        wait::on("the end of the Channel", responses.map_ok(|response| response.items).try_concat()).await
+    };
+    let create = |path: &str, data: &'static str| {
+        Operation::Create(v1::CreateRequest { path: path.to_owned(), data: Some(data.into()), ..Default::default() })
+    };
+    let operations = vec![create("/a", "panic-in-request"), create("/panic-in-reply", ""), create("/b", "")];
+    let outcomes = send(operations).await.unwrap().into_iter().map(|item| match item.item {
+        Some(Item::Reply(v1::ChannelReply { result: Some(Outcome::Error(error)), .. })) => Err(error.reason()),
+        Some(Item::Reply(reply)) => Ok(reply.id),
+        other => panic!("{other:?}"),
+    });
+    let failed = Err(v1::ErrorReason::Internal);
+    assert_eq!(outcomes.collect::<Vec<_>>(), [failed, failed, Ok(3)]);
+
+    // A watch has state in the handler, so its panic ends the stream.
+    let watch = Operation::Watch(v1::WatchCreate { path: "/panic-in-watch".to_owned(), ..Default::default() });
+    assert_eq!(send(vec![watch]).await.unwrap_err().code(), tonic::Code::Internal);
+    assert_logged(&server.take_bugs(), &["panic-in-request", "/panic-in-reply", "/panic-in-watch"]);
+}
+
+#[tokio::test]
 async fn panic_in_a_rest_request_fails_no_other_request() {
     for threads in THREADS {
         let mut server = start_server(threads, Vec::new());
@@ -137,6 +170,7 @@ async fn panic_in_a_separate_gateway_fails_no_other_request() {
         let bystander = Bystander::arrive(&server, gateway.rest()).await;
         panic_over_http(&gateway.rest(), gateway.address()).await;
         wait_for_panics(&gateway.rest(), 3).await;
+        assert_eq!(server.rest().metric("quorate_panics_total").await, 2, "the gateway has repeated a request");
         bystander.check().await;
         assert_logged(&gateway.take_bugs(), &["panic-in-route", "/panic-in-middleware"]);
         assert_logged(&server.take_bugs(), &["panic-in-request", "/panic-in-reply"]);

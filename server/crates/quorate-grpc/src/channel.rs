@@ -12,7 +12,9 @@ use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_net::panics::contain;
 use quorate_proto::v1;
+use quorate_proto::v1::channel_operation::Operation;
 use quorate_replica::limits::WAITING_PER_OUTBOX_MAX;
 use quorate_replica::{Delivery, Order};
 use quorate_runtime::clock::Clock;
@@ -129,7 +131,6 @@ impl Channel {
 
     /// Sends an operation to the replica, or queues the reason for its rejection.
     fn start(&mut self, operation: v1::ChannelOperation, published: &Published, outgoing: &mut Outgoing) {
-        use v1::channel_operation::Operation;
         let v1::ChannelOperation { id, timeout_ms, operation } = operation;
         let deadline_ms =
             if timeout_ms == 0 { u64::MAX } else { self.clock.deadline_ms(Duration::from_millis(timeout_ms.into())) };
@@ -137,28 +138,12 @@ impl Channel {
             Some(other) if self.order == Order::None && !is_write(&other) => {
                 Err(Refusal::bad("operation", "an unordered Channel takes only writes"))
             }
-            Some(Operation::Get(get)) => convert::get(get),
-            Some(Operation::SetData(set)) => convert::set_data(set),
-            Some(Operation::Create(create)) => convert::create(create),
-            Some(Operation::Delete(delete)) => convert::delete(delete),
-            Some(Operation::Exists(exists)) => convert::exists(exists),
-            Some(Operation::ListChildren(list)) => convert::list_children(list),
-            Some(Operation::GetAcl(get)) => convert::get_acl(get),
-            Some(Operation::SetAcl(set)) => convert::set_acl(set),
-            Some(Operation::Multi(multi)) => convert::multi(multi),
-            Some(Operation::MultiRead(read)) => convert::multi_read(read),
-            Some(Operation::Sync(sync)) => convert::sync(sync),
-            Some(Operation::GetEphemerals(get)) => convert::get_ephemerals(get),
-            Some(Operation::CheckAccess(check)) => convert::check_access(check),
-            Some(Operation::CountDescendants(count)) => convert::count_descendants(count),
-            Some(Operation::Open(open)) => session::open(open),
-            Some(Operation::Close(close)) => session::close(close),
-            Some(Operation::KeepAlive(keep_alive)) => session::touch(keep_alive),
             Some(Operation::Watch(create)) => return self.start_watch(create, deadline_ms, outgoing),
             Some(Operation::CancelWatch(cancel)) => {
                 return self.watches.cancel(WatchId(cancel.watch_id), &self.call, outgoing);
             }
-            None => Err(Refusal::bad("operation", "missing, or unknown to this server")),
+            // A gateway sends the calls of many clients on one Channel, so a panic must not end it.
+            other => contain(|| parse(other)).unwrap_or_else(|panicked| Err(Refusal::of_request(panicked.into()))),
         };
         let span = parsed.as_ref().ok().and_then(ParsedRequest::span);
         match parsed.and_then(|parsed| self.call.build_request(parsed)) {
@@ -374,8 +359,34 @@ impl StreamHandler for Channel {
     }
 }
 
-fn is_write(operation: &v1::channel_operation::Operation) -> bool {
-    use v1::channel_operation::Operation::{Close, Create, Delete, Multi, Open, SetAcl, SetData};
+/// Parses an operation that gets one reply.
+fn parse(operation: Option<Operation>) -> Result<ParsedRequest, Refusal> {
+    match operation {
+        Some(Operation::Get(get)) => convert::get(get),
+        Some(Operation::SetData(set)) => convert::set_data(set),
+        Some(Operation::Create(create)) => convert::create(create),
+        Some(Operation::Delete(delete)) => convert::delete(delete),
+        Some(Operation::Exists(exists)) => convert::exists(exists),
+        Some(Operation::ListChildren(list)) => convert::list_children(list),
+        Some(Operation::GetAcl(get)) => convert::get_acl(get),
+        Some(Operation::SetAcl(set)) => convert::set_acl(set),
+        Some(Operation::Multi(multi)) => convert::multi(multi),
+        Some(Operation::MultiRead(read)) => convert::multi_read(read),
+        Some(Operation::Sync(sync)) => convert::sync(sync),
+        Some(Operation::GetEphemerals(get)) => convert::get_ephemerals(get),
+        Some(Operation::CheckAccess(check)) => convert::check_access(check),
+        Some(Operation::CountDescendants(count)) => convert::count_descendants(count),
+        Some(Operation::Open(open)) => session::open(open),
+        Some(Operation::Close(close)) => session::close(close),
+        Some(Operation::KeepAlive(keep_alive)) => session::touch(keep_alive),
+        Some(Operation::Watch(_) | Operation::CancelWatch(_)) | None => {
+            Err(Refusal::bad("operation", "missing, or unknown to this server"))
+        }
+    }
+}
+
+fn is_write(operation: &Operation) -> bool {
+    use Operation::{Close, Create, Delete, Multi, Open, SetAcl, SetData};
     matches!(operation, Close(_) | Create(_) | Delete(_) | Multi(_) | Open(_) | SetAcl(_) | SetData(_))
 }
 
@@ -397,8 +408,9 @@ fn reply_item(
     context: &ReplyContext,
     idempotency: Idempotency,
 ) -> v1::ChannelItem {
-    let result = Some(convert::channel_result(response, context, idempotency));
-    item(v1::channel_item::Item::Reply(v1::ChannelReply { id, zxid: zxid.0, result }))
+    let result = contain(|| convert::channel_result(response, context, idempotency))
+        .unwrap_or_else(|panicked| convert::channel_result(Err(panicked.into()), context, idempotency));
+    item(v1::channel_item::Item::Reply(v1::ChannelReply { id, zxid: zxid.0, result: Some(result) }))
 }
 
 fn session_item(state: v1::SessionState, timeout_ms: u32) -> v1::ChannelItem {

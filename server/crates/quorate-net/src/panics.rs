@@ -10,7 +10,7 @@
 //!
 //! For example, a REST request runs in a contained task, and adds a call to a Channel that it shares with other
 //! requests. A panic in the Channel's task aborts. That task runs the server's gRPC handler, which is contained again,
-//! so a panic in the handler only ends the Channel's stream with `INTERNAL`.
+//! and so is each operation that it parses or answers: a panic there fails that operation alone, with `INTERNAL`.
 //!
 //! The alternative is Tokio's default, which catches the panic of any task. Then a background task could die unnoticed.
 
@@ -59,7 +59,8 @@ pub fn install_hook() {
     let print = panic::take_hook();
     panic::set_hook(Box::new(move |info| {
         if MAY_UNWIND.replace(false) && !quorate_sync::is_lock_held() {
-            REPORT.set(Some(Report::new(info)));
+            // If a drop panics while an earlier panic unwinds, the earlier one shows the bug.
+            REPORT.set(REPORT.take().or_else(|| Some(Report::new(info))));
         } else {
             print(info);
             std::process::abort();

@@ -77,6 +77,18 @@ fn drop_of_a_contained_future_is_contained() {
 }
 
 #[test]
+fn log_has_the_first_panic_if_a_drop_panics_after_it() {
+    let log = assert_survives(async || {
+        let unwound = contain(|| {
+            let _future = Contained::new(std::future::ready(BugOnDrop));
+            panic!("the cause");
+        });
+        assert_eq!(unwound, Err(Panicked));
+    });
+    assert!(log.contains("the cause"), "{log}");
+}
+
+#[test]
 fn log_has_no_text_that_a_panic_quotes() {
     let log = assert_survives(async || {
         contain(|| "é secret".split_at(1)).unwrap_err();

@@ -1,5 +1,6 @@
 //! Converts watch requests and watch items.
 
+use quorate_net::panics::fail_point;
 use quorate_proto::v1;
 use quorate_replica::WatchItem;
 use quorate_types::{
@@ -15,6 +16,7 @@ const PROGRESS_MS_MIN: u32 = 100;
 const PROGRESS_MS_MAX: u32 = 600_000;
 
 pub(crate) fn create_watch(request: v1::WatchCreate) -> Result<ParsedRequest, Refusal> {
+    fail_point("/panic-in-watch", &request.path);
     let v1::WatchCreate {
         watch_id,
         path,
