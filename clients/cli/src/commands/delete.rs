@@ -19,7 +19,7 @@ Examples:
 
 pub(crate) const DELETEALL_EXAMPLES: &str = "\
 Examples:
-  quorate deleteall /app          asks, then deletes the subtree, in one txn if it fits
+  quorate deleteall /app          asks, then deletes all in one txn if it fits
   quorate deleteall /app --yes    does not ask
   quorate deleteall /big -b 100   deletes 100 znodes in each txn";
 
