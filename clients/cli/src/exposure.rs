@@ -64,7 +64,11 @@ pub(crate) fn lineage_of(path: &str) -> impl Iterator<Item = &str> {
 pub(crate) fn lineages_of<'a>(paths: impl Iterator<Item = &'a str>) -> HashSet<&'a str> {
     let mut all = HashSet::new();
     for path in paths {
-        lineage_of(path).take_while(|path| all.insert(*path)).for_each(drop);
+        for path in lineage_of(path) {
+            if !all.insert(path) {
+                break;
+            }
+        }
     }
     all
 }

@@ -29,7 +29,8 @@ impl<'a> Destination<'a> {
             paths.remove(&*absolute(node));
         }
         let reads = paths.into_iter().map(|path| async move { (path, outside.acl(path).await) });
-        let (mut reads, mut existing) = (stream::iter(reads).buffered(IN_FLIGHT_MAX), BTreeMap::new());
+        let mut reads = stream::iter(reads).buffered(IN_FLIGHT_MAX);
+        let mut existing = BTreeMap::new();
         while let Some((path, read)) = reads.next().await {
             let acl = match read {
                 Err(error) if error.reason() == Reason::NoNode => continue,
