@@ -6,9 +6,12 @@ import static io.github.quorate.client.Waiting.LONG;
 import io.github.quorate.client.internal.proto.CommonProto.ReplyHeader;
 import io.github.quorate.client.internal.proto.ZnodeProto.CreateRequest;
 import io.github.quorate.client.internal.proto.ZnodeProto.CreateResponse;
+import io.github.quorate.client.internal.proto.ZnodeServiceGrpc;
 import io.github.quorate.client.internal.proto.ZnodeServiceGrpc.ZnodeServiceImplBase;
 import io.grpc.BindableService;
+import io.grpc.Metadata;
 import io.grpc.Server;
+import io.grpc.ServerStreamTracer;
 import io.grpc.Status;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
 import io.grpc.stub.StreamObserver;
@@ -36,6 +39,21 @@ public class FakeServer extends ZnodeServiceImplBase implements AutoCloseable {
   /** No address overtakes the one before it, however busy the machine is. */
   private static final Network IN_ORDER =
       new Network(Network.ofSystem().names(), System.getenv(), Duration.ofHours(1));
+
+  /**
+   * Hides the deadline of a creation from the gRPC library, which would reset the stream at that
+   * time. On a busy machine, the client would see the reset before its own timer.
+   */
+  private static final ServerStreamTracer.Factory IGNORE_DEADLINES =
+      new ServerStreamTracer.Factory() {
+        @Override
+        public ServerStreamTracer newServerStreamTracer(String method, Metadata headers) {
+          if (method.equals(ZnodeServiceGrpc.getCreateMethod().getFullMethodName())) {
+            headers.discardAll(Metadata.Key.of("grpc-timeout", Metadata.ASCII_STRING_MARSHALLER));
+          }
+          return new ServerStreamTracer() {};
+        }
+      };
 
   /** Sends no reply. */
   public static final Consumer<StreamObserver<CreateResponse>> SILENCE = reply -> {};
@@ -70,7 +88,7 @@ public class FakeServer extends ZnodeServiceImplBase implements AutoCloseable {
     var address = new InetSocketAddress(host, freePorts(1));
     NettyServerBuilder builder = NettyServerBuilder.forAddress(address).addService(this);
     List.of(others).forEach(builder::addService);
-    this.server = builder.build().start();
+    this.server = builder.addStreamTracerFactory(IGNORE_DEADLINES).build().start();
   }
 
   public static Consumer<StreamObserver<CreateResponse>> failure(Status status) {
