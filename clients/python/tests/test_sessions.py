@@ -32,25 +32,21 @@ def test_session_reports_its_end(start_fake, state, reason):
         assert raised.value.reason == reason
 
 
-def outlast_timeout(advance, state="SESSION_STATE_ALIVE"):
-    """Returns handlers under which each keep-alive is due at once, and an event for when the timeout has passed."""
-    has_passed = threading.Event()
-
-    def keep_alive(requests, context):
-        for number, _ in enumerate(requests):
-            if number < 4:
-                advance(limits.LONG / 3)
-            else:
-                has_passed.set()
-            yield reply(messages.KEEP_ALIVE, state=state)
-
-    return {**SESSION_HANDLERS, messages.KEEP_ALIVE: keep_alive}, has_passed
+def outlast_timeout(session, advance):
+    """Lets more than the timeout pass. Before each step, the session has read the reply to its last keep-alive."""
+    for _ in range(4):
+        advance(session.timeout / 3)
+        eventually(lambda: session.remaining > session.timeout * 2 / 3)
 
 
 def test_unknown_state_is_not_final(start_fake, advance):
-    handlers, has_passed = outlast_timeout(advance, state=99)
-    with Client(start_fake(handlers).address) as client, client.session() as session:
-        assert has_passed.wait(WAIT_MAX)
+    def keep_alive(requests, context):
+        for _ in requests:
+            yield reply(messages.KEEP_ALIVE, state=99)
+
+    server = start_fake({**SESSION_HANDLERS, messages.KEEP_ALIVE: keep_alive})
+    with Client(server.address) as client, client.session() as session:
+        outlast_timeout(session, advance)
         assert session.state == "CONNECTED"
 
 
@@ -219,8 +215,7 @@ def test_strict_opening_ends_at_the_deadline(start_fake, open_slowly):
 @pytest.mark.parametrize("is_asyncio", [False, True])
 def test_slow_token_function_does_not_end_a_session(start_fake, monkeypatch, advance, is_asyncio):
     monkeypatch.setattr(credentials, "REREAD_INTERVAL", 0)
-    handlers, has_passed = outlast_timeout(advance)
-    server = start_fake({**handlers, messages.GET: lambda request, context: reply(messages.GET)})
+    server = start_fake({**SESSION_HANDLERS, messages.GET: lambda request, context: reply(messages.GET)})
     calls, returning = [], threading.Event()
 
     def token():
@@ -231,7 +226,7 @@ def test_slow_token_function_does_not_end_a_session(start_fake, monkeypatch, adv
 
     async def run():
         async with aio.Client(server.address, token=token) as client, client.session() as session:
-            assert await asyncio.to_thread(has_passed.wait, WAIT_MAX)
+            await asyncio.to_thread(outlast_timeout, session, advance)
             await client.get("/a")
             assert session.state == "CONNECTED"
 
@@ -239,7 +234,7 @@ def test_slow_token_function_does_not_end_a_session(start_fake, monkeypatch, adv
         asyncio.run(run())
     else:
         with Client(server.address, token=token) as client, client.session() as session:
-            assert has_passed.wait(WAIT_MAX)
+            outlast_timeout(session, advance)
             client.get("/a")
             assert session.state == "CONNECTED"
     eventually(lambda: len(calls) == 2)
