@@ -104,6 +104,10 @@ fn read_entries(input: impl Read, limit: DataLimit<'_>, exclusions: &mut Exclusi
             EntryType::XGlobalHeader => continue,
             _ if names.contains(&"..") => return Err(format!("{name} is outside of the archive")),
             _ if names.len() > DEPTH_MAX => {
+                let deepest_directory = format!("/{}", names[..DEPTH_MAX].join("/"));
+                if names.contains(&GIT) || exclusions.skips(&deepest_directory, true) {
+                    continue;
+                }
                 return Err(format!("{}/.. has {} levels, more than a znode can have", names[0], names.len()));
             }
             _ if names == [HEAD] => return Err(format!("an export has to begin with {HEAD}")),
