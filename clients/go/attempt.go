@@ -48,7 +48,7 @@ func (c *core) send(ctx *callContext, connection *connection, token string, call
 	// The window updates for an earlier upload can be further apart than the check waits.
 	isIdle := link.recordCall(connection) >= idleAfter && !connection.transfers.hasMovedWithin(idleAfter)
 	if isIdle && c.stallTimeout > idleCheckTimeout {
-		connection.closeIfDropped(proto.Size(call.request))
+		connection.closeIfDropped(c.closed, proto.Size(call.request))
 	}
 	call.requireObservedState(c.observed)
 	call.stateDoubt()

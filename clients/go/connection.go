@@ -3,6 +3,7 @@ package quorate
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"net"
 	"time"
 
@@ -17,6 +18,9 @@ type connection struct {
 	grpc     *grpc.ClientConn
 	channels channels
 	isProxy  bool
+	// route and tls are those of the socket, for the idle check. tls is nil without TLS.
+	route route
+	tls   *tls.Config
 	// transfers postpones the waits for the server.
 	transfers *transferProgress
 	// inUse ends when the client leaves the server. Streams then continue on another connection.

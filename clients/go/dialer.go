@@ -130,7 +130,7 @@ func (d *dialer) connect(ctx context.Context, server address, config *tls.Config
 	}
 	// The library may report the client as ready only shortly after the first reply.
 	client.WaitForStateChange(ctx, connectivity.Connecting)
-	c := &connection{server: server, socket: socket, grpc: client, transfers: transfers}
+	c := &connection{server: server, socket: socket, grpc: client, route: route, tls: config, transfers: transfers}
 	c.isProxy = len(header.Get("server")) > 0
 	c.lastCallAt = now()
 	transfers.sendMarker = func() bool { return c.responds(historyMax) }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/health/grpc_health_v1"
 )
 
@@ -18,35 +19,65 @@ const (
 	// idleCheckDelay is the time after which the client asks for a sign of life. Most calls have their reply by then.
 	idleCheckDelay = time.Second
 
-	// idleCheckTimeout is the time by which something has to arrive.
+	// idleCheckTimeout is the time of silence after which the client tries a throwaway connection.
 	idleCheckTimeout = 3 * time.Second
+
+	// idleCheckGrace is the time that the idle connection gets after a response on the throwaway one. A server that
+	// continues after a pause may serve them in either order.
+	idleCheckGrace = 250 * time.Millisecond
 )
 
 // closeIfDropped is called before a request is sent on an idle connection. It breaks the connection if nothing arrives
-// in time, so that its calls are retried on another one.
-func (c *connection) closeIfDropped(requestBytes int) {
-	reads := c.transfers.reads.Load()
-	ifSilentFor := func(duration time.Duration, action func()) {
-		time.AfterFunc(duration, func() {
-			if c.transfers.reads.Load() == reads {
-				action()
-			}
-		})
+// although the other end responds, so that its calls are retried on another one. Silence alone is not enough: a server
+// that has only paused would still answer these calls. The check ends with ctx.
+func (c *connection) closeIfDropped(ctx context.Context, requestBytes int) {
+	silence, end := context.WithCancel(ctx)
+	if endEarlier := c.transfers.onNextRead.Swap(&end); endEarlier != nil {
+		(*endEarlier)()
 	}
-	ifSilentFor(idleCheckTimeout, func() { c.socket.Close() })
 	if requestBytes > batchBytesMax {
 		// Later, it would be queued behind the request.
-		c.sendHealthCheck()
+		c.sendHealthCheck(silence)
 	} else {
-		ifSilentFor(idleCheckDelay, c.sendHealthCheck)
+		go func() {
+			if sleep(silence, idleCheckDelay) == nil {
+				c.sendHealthCheck(silence)
+			}
+		}()
 	}
+	go func() {
+		defer end()
+		if sleep(silence, idleCheckTimeout) == nil && c.respondsAnew(silence) && sleep(silence, idleCheckGrace) == nil {
+			c.socket.Close()
+		}
+	}()
 }
 
 // sendHealthCheck makes the other end send something. It does not wait for that.
-func (c *connection) sendHealthCheck() {
-	ctx, cancel := context.WithCancel(context.Background())
-	time.AfterFunc(idleCheckTimeout, cancel)
+func (c *connection) sendHealthCheck(ctx context.Context) {
 	if rpc, err := c.grpc.NewStream(ctx, &grpc.StreamDesc{}, grpc_health_v1.Health_Check_FullMethodName); err == nil {
 		_ = rpc.SendMsg(&grpc_health_v1.HealthCheckRequest{})
 	}
+}
+
+// respondsAnew tells whether the other end responds on a throwaway connection, with any status.
+func (c *connection) respondsAnew(ctx context.Context) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	// Not a deadline: a proxy would receive it, and respond that it has passed.
+	defer time.AfterFunc(connectTimeout, cancel).Stop()
+	socket, err := c.route(ctx)
+	if err != nil {
+		return false
+	}
+	defer socket.Close()
+	client, err := newGRPCClient(socket, c.tls, c.server.authority(c.tls), newTransferProgress())
+	if err != nil {
+		return false
+	}
+	defer client.Close()
+	_, err = grpc_health_v1.NewHealthClient(client).Check(ctx, &grpc_health_v1.HealthCheckRequest{})
+	// Without a working connection, the status is the gRPC library's own.
+	client.WaitForStateChange(ctx, connectivity.Connecting)
+	return err == nil || ctx.Err() == nil && client.GetState() == connectivity.Ready
 }

@@ -63,9 +63,10 @@ func checkIdleConnection(t *testing.T, call func(*testing.T, *Client)) {
 	time.Sleep(idleAfter)
 	isSlow.Store(false)
 	isDropped.Store(true)
-	if elapsed := timeOf(func() { call(t, client) }); elapsed > idleCheckTimeout+300*time.Millisecond {
+	if elapsed := timeOf(func() { call(t, client) }); elapsed > idleCheckTimeout+550*time.Millisecond {
 		t.Errorf("the call has taken %v", elapsed)
 	}
+	expectCount(t, "open sockets", &network.open, 1)
 }
 
 // droppingSocket discards what is written while isDropped is set.
@@ -79,6 +80,82 @@ func (s droppingSocket) Write(data []byte) (int, error) {
 		return len(data), nil
 	}
 	return s.Conn.Write(data)
+}
+
+func TestIdleConnectionSurvivesAPauseOfTheServer(t *testing.T) {
+	for name, pauses := range map[string]struct{ old, second time.Duration }{
+		"shorter than a dial":            {4 * time.Second, 4 * time.Second},
+		"longer than a dial":             {8 * time.Second, 8 * time.Second},
+		"new connection is served first": {4200 * time.Millisecond, 4 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inMemory(t, &fakeServer{get: echoPath}, Config{}, func(t *testing.T, client *Client, network *fakeNetwork) {
+				pausedAt := time.Now().Add(idleAfter)
+				client.pool.dialer.network.dial = func(ctx context.Context, kind, address string) (net.Conn, error) {
+					pause := pauses.second
+					if network.dialed.Load() == 0 {
+						pause = pauses.old
+					}
+					socket, err := network.dial(ctx, kind, address)
+					return pausingSocket{socket, pausedAt, pausedAt.Add(pause)}, err
+				}
+				mustGet(t, client, "/a")
+				used := client.Connection()
+				time.Sleep(idleAfter)
+				mustGet(t, client, "/a")
+				time.Sleep(idleAfter)
+				if client.Connection() != used || used.(*connection).isBroken() {
+					t.Error("the connection was closed")
+				}
+				expectCount(t, "sockets", &network.dialed, 2)
+				expectCount(t, "open sockets", &network.open, 1)
+			})
+		})
+	}
+}
+
+func TestThrowawayConnectionEndsEarly(t *testing.T) {
+	for _, cause := range []string{"a byte arrives", "the client closes"} {
+		t.Run(cause, func(t *testing.T) {
+			inMemory(t, &fakeServer{get: echoPath}, Config{}, func(t *testing.T, client *Client, network *fakeNetwork) {
+				pausedAt := time.Now().Add(idleAfter)
+				var isDropped atomic.Bool
+				client.pool.dialer.network.dial = func(ctx context.Context, kind, address string) (net.Conn, error) {
+					socket, err := network.dial(ctx, kind, address)
+					if isDropped.Swap(true) {
+						return droppingSocket{socket, &isDropped}, err
+					}
+					return pausingSocket{socket, pausedAt, pausedAt.Add(4 * time.Second)}, err
+				}
+				mustGet(t, client, "/a")
+				time.Sleep(idleAfter)
+				go client.Get(t.Context(), "/a")
+				time.Sleep(3500 * time.Millisecond)
+				expectCount(t, "open sockets", &network.open, 2)
+				remaining := int32(1)
+				if cause == "the client closes" {
+					go client.Close()
+					remaining = 0
+				}
+				time.Sleep(time.Second)
+				expectCount(t, "open sockets", &network.open, remaining)
+			})
+		})
+	}
+}
+
+// pausingSocket holds back what arrives between two times.
+type pausingSocket struct {
+	net.Conn
+	from, until time.Time
+}
+
+func (s pausingSocket) Read(buffer []byte) (int, error) {
+	count, err := s.Conn.Read(buffer)
+	if err == nil && !time.Now().Before(s.from) {
+		time.Sleep(time.Until(s.until))
+	}
+	return count, err
 }
 
 // The server opens its window only for the whole request, so nothing shows that the upload moves.

@@ -41,7 +41,9 @@ func newTransferMonitor(socket net.Conn, progress *transferProgress) *transferMo
 
 func (m *transferMonitor) Read(buffer []byte) (int, error) {
 	count, err := m.Conn.Read(buffer)
-	m.progress.reads.Add(1)
+	if notify := m.progress.onNextRead.Swap(nil); notify != nil {
+		(*notify)()
+	}
 	m.scan(m.received, buffer[:count])
 	return count, err
 }

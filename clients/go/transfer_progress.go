@@ -1,6 +1,7 @@
 package quorate
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -40,8 +41,8 @@ const (
 type transferProgress struct {
 	// sendMarker makes the call, and tells whether it has got any response.
 	sendMarker func() bool
-	// reads grows whenever bytes arrive.
-	reads atomic.Uint64
+	// onNextRead is called once, when bytes arrive or the socket ends.
+	onNextRead atomic.Pointer[context.CancelFunc]
 
 	mu sync.Mutex
 	// movedAt is the time of the last movement of any slow transfer.
