@@ -104,7 +104,8 @@ func (c *core) sendOnChannel(ctx *callContext, connection *connection, token str
 	}
 	if err != nil && c.pool.calls.isBalanced(connection) && (err.Reason == ErrUnavailable || pending.hasStalled()) {
 		// The next Channel can reach another server.
-		connection.channels.retire(pending)
+		serverID := connection.channels.retire(pending)
+		c.pool.calls.endStreamsAt(connection, serverID)
 	}
 	return pending.id != 0, err
 }

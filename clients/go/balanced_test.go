@@ -1,9 +1,11 @@
 package quorate
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/quorate/quorate/clients/go/quoratepb"
@@ -72,4 +74,155 @@ func TestOnlyTheChannelIsReplacedIfAProxyHasOtherServers(t *testing.T) {
 			})
 		})
 	}
+}
+
+// watchesAt serves the watches of /1 and /2 in the name of these servers, and counts their streams. An item from last
+// ends a watch of /failing, which is at server 2.
+func watchesAt(streams *[3]atomic.Int32, last <-chan items) func(quoratepb.WatchService_WatchServer) error {
+	return func(stream quoratepb.WatchService_WatchServer) error {
+		request, err := stream.Recv()
+		if err != nil {
+			return err
+		}
+		server := map[string]uint32{"/1": 1, "/2": 2}[request.GetCreate().Path]
+		streams[server].Add(1)
+		stream.Send(&quoratepb.WatchResponse{Header: headerOf(cmp.Or(server, 2)), Items: items{created(1)}})
+		var end <-chan items
+		if server == 0 {
+			end = last
+		}
+		select {
+		case sent := <-end:
+			return stream.Send(&quoratepb.WatchResponse{Header: headerOf(2), Items: sent})
+		case <-stream.Context().Done():
+			return nil
+		}
+	}
+}
+
+func startWatches(t *testing.T, client *Client, paths ...string) {
+	for _, path := range paths {
+		go func() {
+			for range client.Watch(t.Context(), path) {
+			}
+		}()
+	}
+	synctest.Wait()
+}
+
+// expectOnlySecondHasMoved checks the streams of watchesAt, after server 2 was given up.
+func expectOnlySecondHasMoved(t *testing.T, streams *[3]atomic.Int32, network *fakeNetwork) {
+	t.Helper()
+	time.Sleep(time.Second)
+	expectCount(t, "watches at server 1", &streams[1], 1)
+	expectCount(t, "watches at server 2", &streams[2], 2)
+	expectCount(t, "sockets", &network.dialed, 1)
+}
+
+func TestWatchLeavesTheServerOfAStalledChannel(t *testing.T) {
+	var streams [3]atomic.Int32
+	server := balancedServer(func() *quoratepb.ChannelReply { return nil })
+	server.watch = watchesAt(&streams, nil)
+	inMemory(t, server, Config{}, func(t *testing.T, client *Client, network *fakeNetwork) {
+		openTestSession(t, client)
+		startWatches(t, client, "/1", "/2")
+		_, _ = client.Get(t.Context(), "/a")
+		expectOnlySecondHasMoved(t, &streams, network)
+	})
+}
+
+// No server has served within the stall timeout, so a watch that failed by itself would take the connection with it.
+func TestWatchLeavesTheServerOfAnUnavailableChannelAndKeepsTheConnection(t *testing.T) {
+	var streams [3]atomic.Int32
+	server := balancedServer(func() *quoratepb.ChannelReply {
+		unavailable := &quoratepb.Error{Reason: quoratepb.ErrorReason_ERROR_REASON_UNAVAILABLE}
+		return &quoratepb.ChannelReply{Result: &quoratepb.ChannelReply_Error{Error: unavailable}}
+	})
+	server.watch = watchesAt(&streams, nil)
+	inMemory(t, server, Config{}, func(t *testing.T, client *Client, network *fakeNetwork) {
+		mustGet(t, client, "/a", Local)
+		startWatches(t, client, "/1", "/2")
+		time.Sleep(client.stallTimeout + time.Second)
+		mustGet(t, client, "/a")
+		expectOnlySecondHasMoved(t, &streams, network)
+	})
+}
+
+func TestWatchLeavesTheServerOfAStalledKeepAlive(t *testing.T) {
+	var streams [3]atomic.Int32
+	server := &fakeServer{get: echoPath, watch: watchesAt(&streams, nil)}
+	server.keepAlive = func() (*quoratepb.KeepAliveResponse, error) {
+		if server.keepAlives.Load() == 2 {
+			time.Sleep(4 * time.Second)
+		}
+		return &quoratepb.KeepAliveResponse{Header: headerOf(2), State: quoratepb.SessionState_SESSION_STATE_ALIVE}, nil
+	}
+	inMemory(t, server, Config{}, func(t *testing.T, client *Client, network *fakeNetwork) {
+		if _, err := client.OpenSession(t.Context(), 9*time.Second); err != nil {
+			t.Fatal(err)
+		}
+		startWatches(t, client, "/1", "/2")
+		time.Sleep(5 * time.Second)
+		mustGet(t, client, "/a")
+		time.Sleep(2 * time.Second)
+		expectOnlySecondHasMoved(t, &streams, network)
+	})
+}
+
+// locksAtSecond has no leader, in the name of server 2.
+type locksAtSecond struct{ fakeLocks }
+
+func (f *locksAtSecond) Observe(_ *quoratepb.ObserveRequest, stream quoratepb.LockService_ObserveServer) error {
+	f.observes.Add(1)
+	stream.Send(&quoratepb.ObserveResponse{Header: headerOf(2)})
+	<-stream.Context().Done()
+	return nil
+}
+
+func TestStreamsExceptTreesLeaveTheServerOfAnUnavailableWatch(t *testing.T) {
+	for reason, expected := range map[quoratepb.ErrorReason]int32{
+		quoratepb.ErrorReason_ERROR_REASON_UNAVAILABLE: 2,
+		quoratepb.ErrorReason_ERROR_REASON_THROTTLED:   1,
+	} {
+		t.Run(reason.String(), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { checkStreamsAfterCancellation(t, reason, expected) })
+		})
+	}
+}
+
+func checkStreamsAfterCancellation(t *testing.T, reason quoratepb.ErrorReason, expected int32) {
+	var streams [3]atomic.Int32
+	var trees atomic.Int32
+	last, locks := make(chan items), &locksAtSecond{}
+	server := &fakeServer{watch: watchesAt(&streams, last), locks: locks}
+	server.keepAlive = func() (*quoratepb.KeepAliveResponse, error) {
+		return &quoratepb.KeepAliveResponse{Header: headerOf(2), State: quoratepb.SessionState_SESSION_STATE_ALIVE}, nil
+	}
+	server.tree = func(stream quoratepb.ZnodeService_StreamTreeServer) error {
+		trees.Add(1)
+		defer trees.Add(-1)
+		stream.Send(&quoratepb.StreamTreeResponse{Header: headerOf(2), Nodes: []*quoratepb.TreeNode{{Path: "/"}}})
+		<-stream.Context().Done()
+		return nil
+	}
+	client := connectTo(t, Config{}, server)
+	if _, err := client.OpenSession(t.Context(), time.Minute); err != nil {
+		t.Fatal(err)
+	}
+	go func() {
+		for range client.FollowLeader(t.Context(), "/lock") {
+		}
+	}()
+	go func() {
+		for range client.Tree(t.Context(), "/") {
+		}
+	}()
+	startWatches(t, client, "/1", "/2", "/failing")
+	last <- items{canceled(reason, 0)}
+	time.Sleep(time.Second)
+	expectCount(t, "watches at server 1", &streams[1], 1)
+	expectCount(t, "watches at server 2", &streams[2], expected)
+	expectCount(t, "calls of Observe", &locks.observes, expected)
+	expectCount(t, "keep-alives", &server.keepAlives, expected)
+	expectCount(t, "trees in progress", &trees, 1)
 }

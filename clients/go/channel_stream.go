@@ -1,6 +1,7 @@
 package quorate
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -40,6 +41,8 @@ type channelStream struct {
 	channel *channel
 	rpc     *channelRPC
 	token   string
+	// serverID is that in the last header; 0 before the first.
+	serverID uint32
 	// calls has the sent calls whose callers still wait, by id.
 	calls map[uint64]*channelCall
 	// lastID is that of the last sent call; 0 before the first.
@@ -170,6 +173,7 @@ func (s *channelStream) onMessage(message *quoratepb.ChannelResponse, isProxied 
 		s.owner.record(header, hasProgress)
 	}
 	s.whileOpen(func() {
+		s.serverID = cmp.Or(message.Header.GetServerId(), s.serverID)
 		if !s.hasProbeReply {
 			s.hasProbeReply, s.isProxied, s.owner.isUnary = true, isProxied, false
 		}

@@ -168,14 +168,16 @@ func (cs *channels) retireWhenBroken() {
 	cs.advance()
 }
 
-// retire retires the stream on which a call was sent, if there is one.
-func (cs *channels) retire(call *channelCall) {
+// retire retires the stream on which a call was sent, if there is one. It returns the stream's server, or 0.
+func (cs *channels) retire(call *channelCall) (serverID uint32) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	if call.stream != nil {
-		call.stream.isRetired = true
-		call.channel.advance()
+	if call.stream == nil {
+		return 0
 	}
+	call.stream.isRetired = true
+	call.channel.advance()
+	return call.stream.serverID
 }
 
 // useUnaryCalls gives up Channels until a probe has its reply. Calls that were sent still get their replies.

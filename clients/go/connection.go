@@ -43,6 +43,8 @@ type connection struct {
 	isBalanced    bool
 	// servedAt is the time of the last reply of a server that has a leader.
 	servedAt time.Time
+	// resumable has the watches, followed leaders and keep-alive streams, each with the server in its last header.
+	resumable map[*stream]uint32
 	// lastCallAt is the start of the last call, by the clock of sessions.
 	lastCallAt time.Time
 }

@@ -133,6 +133,7 @@ func (d *dialer) connect(ctx context.Context, server address, config *tls.Config
 	c := &connection{server: server, socket: socket, grpc: client, route: route, tls: config, transfers: transfers}
 	c.isProxy = len(header.Get("server")) > 0
 	c.lastCallAt = now()
+	c.resumable = make(map[*stream]uint32)
 	transfers.sendMarker = func() bool { return c.responds(historyMax) }
 	c.inUse, c.leave = context.WithCancel(context.Background())
 	c.channels.log, c.channels.grpc, c.channels.authorizer = d.log, client, d.authorizer

@@ -68,6 +68,7 @@ func (s *Session) runKeepAlive() (replies int, err *Error) {
 		return 0, err
 	}
 	defer stream.close()
+	stream.canResume = true
 	stream.timeout = min(stream.timeout, s.keepAliveInterval())
 	stream.stalled.reset(s.keepAliveInterval())
 	rpc, failure := quoratepb.NewSessionServiceClient(stream.connection.grpc).KeepAlive(stream.ctx)
@@ -96,7 +97,7 @@ func (s *Session) runKeepAlive() (replies int, err *Error) {
 			}
 			return replies, err
 		}
-		stream.link.record(stream.connection, reply.Header)
+		stream.record(reply.Header)
 		if end := endOfSession(reply.State); end != nil {
 			s.life.finish(end)
 			return replies, end

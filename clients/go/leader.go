@@ -92,6 +92,7 @@ type leaderObserver struct {
 
 // receiveAll returns nil if the stream has worked, and the next one can follow.
 func (o *leaderObserver) receiveAll(stream *stream) *Error {
+	stream.canResume = true
 	locks := quoratepb.NewLockServiceClient(stream.connection.grpc)
 	rpc, err := locks.Observe(stream.ctx, &quoratepb.ObserveRequest{Path: o.path})
 	if err != nil {
@@ -103,7 +104,7 @@ func (o *leaderObserver) receiveAll(stream *stream) *Error {
 		return stream.failure(err)
 	}
 	for ; err == nil; message, err = receive(stream, rpc, leaderSilenceMax) {
-		stream.link.record(stream.connection, message.Header)
+		stream.record(message.Header)
 		o.health.confirm()
 		if o.isStopped = !o.emit(message.Holders); o.isStopped {
 			return nil

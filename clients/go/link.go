@@ -198,6 +198,34 @@ func (l *link) leaveServerLocked(c *connection, timeout time.Duration) (hasLeft 
 	return true
 }
 
+// trackStream notes the server of a stream that can resume at another one. The caller has to call forgetStream.
+func (l *link) trackStream(s *stream) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s.connection.resumable[s] = s.serverID
+}
+
+func (l *link) forgetStream(s *stream) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(s.connection.resumable, s)
+}
+
+// endStreamsAt ends the resumable streams at a server that has stalled or is unavailable, if the connection is
+// balanced and stays. A quiet watch would take long to notice the fault by itself. serverID is 0 if it is unknown.
+func (l *link) endStreamsAt(c *connection, serverID uint32) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if serverID == 0 || !c.isBalanced || l.current != c {
+		return
+	}
+	for s, id := range c.resumable {
+		if id == serverID {
+			s.cancel(errGivenUp)
+		}
+	}
+}
+
 // isBalanced tells whether the streams of a connection go to different servers.
 func (l *link) isBalanced(c *connection) bool {
 	l.mu.Lock()

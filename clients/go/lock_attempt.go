@@ -91,7 +91,7 @@ func (a *lockAttempt) ask(stream *stream) *Error {
 	stream.stalled.resetAfter(milliseconds(a.request.WaitMs), a.session.stallTimeout)
 	held, err := quoratepb.NewLockServiceClient(stream.connection.grpc).Acquire(stream.ctx, a.request)
 	if err == nil {
-		stream.link.record(stream.connection, held.Header)
+		stream.record(held.Header)
 		a.held = held
 		return nil
 	}
@@ -117,7 +117,7 @@ func (a *lockAttempt) release() {
 		locks := quoratepb.NewLockServiceClient(stream.connection.grpc)
 		released, err := locks.Release(stream.ctx, &quoratepb.ReleaseRequest{Hold: hold})
 		if err == nil {
-			stream.link.record(stream.connection, released.Header)
+			stream.record(released.Header)
 			return nil
 		}
 		failure := stream.failure(err)

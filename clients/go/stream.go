@@ -5,6 +5,8 @@ import (
 	"errors"
 	"sync/atomic"
 	"time"
+
+	"github.com/quorate/quorate/clients/go/quoratepb"
 )
 
 // tokenCheckInterval is the interval in which a stream checks whether there is a newer token to send.
@@ -12,6 +14,9 @@ const tokenCheckInterval = tokenAgeMax / 6
 
 // errLeft is the cause of the end of a stream whose server the client has left.
 var errLeft = errors.New("the client has left the server, which cannot serve")
+
+// errGivenUp is the cause of the end of a stream whose server has failed another stream of a balanced connection.
+var errGivenUp = errors.New("the server has failed on another stream")
 
 // stream is a long-lived RPC: its connection, and its context, which ends when the client leaves the server.
 type stream struct {
@@ -30,6 +35,10 @@ type stream struct {
 	stalled *stallTimer
 	// timeout is the stall timeout of the client, or that of this stream if it is shorter.
 	timeout time.Duration
+	// serverID is that in the last header; 0 before the first.
+	serverID uint32
+	// canResume is set if the stream ends when the client gives up its server on another stream.
+	canResume bool
 	// hasRenewed is set when a newer token was sent.
 	hasRenewed atomic.Bool
 }
@@ -68,8 +77,20 @@ func (s *stream) close() {
 	s.stalled.stop()
 	s.unbind()
 	s.cancel(nil)
+	s.link.forgetStream(s)
 	s.link.release(s.connection)
 	s.core.pool.free(s.link)
+}
+
+// record processes the header of a message.
+func (s *stream) record(header *quoratepb.ReplyHeader) {
+	s.link.record(s.connection, header)
+	if header != nil && header.ServerId != s.serverID {
+		s.serverID = header.ServerId
+		if s.canResume {
+			s.link.trackStream(s)
+		}
+	}
 }
 
 // failure returns the error with which the RPC failed. If the server is the reason, the next stream uses another one.
@@ -82,12 +103,31 @@ func (s *stream) failure(err error) *Error {
 		replaced.tokenRejection = failure
 		return replaced
 	}
-	s.link.recordFailure(s.connection, failure, s.timeout)
+	if !s.isGivenUp() {
+		s.link.recordFailure(s.connection, failure, s.timeout)
+	}
+	s.endOthersAfter(failure)
 	return failure
 }
 
+// isGivenUp tells whether the client has ended the stream for the failure of another one. That failure has had all its
+// consequences.
+func (s *stream) isGivenUp() bool { return context.Cause(s.ctx) == errGivenUp }
+
+// endOthersAfter ends the other streams at the server of this one, if the server has stalled or is unavailable.
+func (s *stream) endOthersAfter(failure *Error) {
+	if !s.isGivenUp() && (failure.Reason == ErrUnavailable || context.Cause(s.ctx) == errStalled) {
+		s.link.forgetStream(s)
+		s.link.endStreamsAt(s.connection, s.serverID)
+	}
+}
+
 // leaveServer makes the next stream use another server.
-func (s *stream) leaveServer() { s.link.leaveServer(s.connection, s.timeout) }
+func (s *stream) leaveServer() {
+	if !s.isGivenUp() {
+		s.link.leaveServer(s.connection, s.timeout)
+	}
+}
 
 // receive returns the next message of a stream. If the server sends nothing for this time, the stream ends.
 func receive[R any](stream *stream, rpc interface{ Recv() (*R, error) }, silenceMax time.Duration) (*R, error) {

@@ -109,7 +109,7 @@ func (z *znodes) streamTree(ctx context.Context, request *quoratepb.StreamTreeRe
 			}
 			return failure
 		}
-		stream.link.record(stream.connection, part.Header)
+		stream.record(part.Header)
 		if needsConfirmation && !confirmsPoint(part, request) {
 			return unconfirmedPastError()
 		}

@@ -156,6 +156,7 @@ func (w *watcher) runStream(ctx context.Context) *Error {
 		return err
 	}
 	defer stream.close()
+	stream.canResume = true
 	err = w.receiveAll(stream)
 	switch {
 	case err == nil || ctx.Err() != nil:
@@ -200,7 +201,7 @@ func (w *watcher) receiveAll(stream *stream) *Error {
 			return stream.failure(err)
 		}
 		silenceMax = w.silenceMax()
-		stream.link.record(stream.connection, message.Header)
+		stream.record(message.Header)
 		for _, item := range message.Items {
 			// If a server cancels the watch because it has another timeline, the position keeps its own.
 			if item.GetCanceled() == nil {
@@ -212,6 +213,7 @@ func (w *watcher) receiveAll(stream *stream) *Error {
 			wasLive := w.state.phase == watchLive
 			events, err := w.state.process(item)
 			if err != nil {
+				stream.endOthersAfter(err)
 				return err
 			}
 			w.failures, w.isTokenRejected = 0, false
