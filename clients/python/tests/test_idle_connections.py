@@ -1,12 +1,14 @@
-"""A connection that was idle is replaced only if nothing arrives on it any more."""
+"""A connection that was idle is replaced only if nothing arrives on it any more, although the other end responds."""
 
 import asyncio
 import threading
 import time
+from contextlib import suppress
 
 import limits
 import pytest
 from h2 import events
+from h2.exceptions import StreamClosedError
 from raw_server import Peer
 from waits import WAIT_MAX
 
@@ -19,6 +21,7 @@ def short_checks(monkeypatch):
     """The stall timeout stays long, so only the check can replace a connection."""
     monkeypatch.setattr(idle_check, "CHECK_DELAY", 0.01)
     monkeypatch.setattr(idle_check, "CHECK_TIMEOUT", 0.05)
+    monkeypatch.setattr(idle_check, "CHECK_GRACE", 0.01)
 
 
 class CheckedPeer(Peer):
@@ -31,6 +34,14 @@ class CheckedPeer(Peer):
             self.health_checks += dict(event.headers)[b":path"].decode() == messages.HEALTH.path
         yield from super()._process(event)
         yield None
+
+
+class PausingPeer(Peer):
+    """After a pause, a health check can arrive together with its cancellation."""
+
+    def _process(self, event):
+        with suppress(StreamClosedError):
+            yield from super()._process(event)
 
 
 @pytest.mark.parametrize("kind", ["threads", "asyncio"])
@@ -60,6 +71,53 @@ def test_dropped_connection_is_replaced(start_raw, kind, consistency):
     node = with_threads() if kind == "threads" else asyncio.run(with_asyncio())
     assert node.data == b"value"
     assert server.connection_count > 1
+
+
+@pytest.mark.parametrize("end", ["a byte arrives", "the dial times out", "response", "the client closes"])
+def test_server_that_pauses_keeps_its_connection(start_raw, pool, monkeypatch, end):
+    """After a `response` on the throwaway connection, the old one still has `CHECK_GRACE`."""
+    is_dialed, is_closed = threading.Event(), threading.Event()
+
+    def serve_throwaway(accepted):
+        is_dialed.set()
+        with suppress(OSError):
+            if end == "response":
+                list(Peer(accepted).events())
+            while accepted.recv(65_536):
+                pass
+        is_closed.set()
+
+    def serve(accepted):
+        if server.connection_count > 1:
+            serve_throwaway(accepted)
+            return
+        peer = PausingPeer(accepted)
+        for stream_id, operation in peer.operations():
+            peer.reply(stream_id, id=operation.id, get={"data": b"value"})
+            is_dialed.wait(WAIT_MAX)
+            if end == "a byte arrives":
+                peer.http2.ping(bytes(8))
+                peer.flush()
+            is_closed.wait(WAIT_MAX)
+
+    server = start_raw(serve)
+    with Client(server.address) as client:
+        client.get("/a")
+        connection = client._core._calls.context.connections.usable()
+        limits.change(IDLE_AFTER=0, CHECK_GRACE=limits.LONG)
+        if end == "the dial times out":
+            monkeypatch.setattr(idle_check, "CONNECT_TIMEOUT", 0.05)
+        reading = pool.submit(client.get, "/a")
+        assert is_dialed.wait(WAIT_MAX)
+        assert connection.is_usable
+        if end == "the client closes":
+            client.close()
+            assert is_closed.wait(WAIT_MAX)
+        else:
+            assert reading.result(WAIT_MAX).data == b"value"
+            assert is_closed.is_set()
+            assert client._core._calls.context.connections.usable() is connection
+    assert server.connection_count == 2
 
 
 def test_slow_server_keeps_its_connection(start_raw, monkeypatch):

@@ -95,7 +95,7 @@ class Connection:
         self._lanes[call.kind].add(call)
 
     def _check_idle(self, request_bytes: int) -> None:
-        idle_check.IdleCheck(self._reactor, next(iter(self._links))).start(request_bytes)
+        idle_check.IdleCheck(self._reactor, next(iter(self._links)), self._route).start(request_bytes)
 
     def _forget(self, call: Call) -> None:
         if call.forget is not None:

@@ -45,6 +45,8 @@ class Link:
         self.transfers = transfers
         self.servers = servers
         self.received_bytes = 0
+        self.on_next_bytes: Action | None = None
+        """The reactor runs it once, after more bytes have arrived."""
         self._reactor = reactor
         self._on_drain = on_drain
         self._grpc = GrpcConnection(route.scheme, route.authority, transfers, partial(reactor.defer, self._flush))
@@ -130,6 +132,9 @@ class Link:
             if not data:
                 raise ConnectionResetError("the server has closed the connection")
             self.received_bytes += len(data)
+            if self.on_next_bytes is not None:
+                self._reactor.defer(self.on_next_bytes)
+                self.on_next_bytes = None
             self._grpc.receive(data)
         except WOULD_BLOCK:
             return False
