@@ -6,10 +6,12 @@ real waits are short, and make it look at that clock again and again.
 
 import asyncio
 import itertools
+import math
 import queue
 import sys
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from types import SimpleNamespace
 
 import limits
@@ -517,6 +519,115 @@ def test_only_the_channel_is_replaced_if_a_proxy_has_other_servers(server, clien
     assert answer_as(3, peer, set_data={"stat": {"version": 1}}) != faulty_id
     assert writing.result(WAIT_MAX).version == 1
     assert connection_of(client) is connection
+
+
+def send_as(server_id, peer, stream_id, message):
+    message.header.server_id = server_id
+    peer.send(stream_id, message)
+
+
+def start_streams(server, client, pool):
+    """Starts a watch of /1 at server 1. A watch of /2, a session and a followed leader are at server 2."""
+    opening = pool.submit(client.session)
+    peer = server.accept()
+    answer_as(1, peer, open={"session_id": 1, "secret": bytes(16), "timeout_ms": 1000 * limits.LONG})
+    opening.result(WAIT_MAX)
+    send_as(2, peer, peer.request(messages.KEEP_ALIVE)[0], reply(messages.KEEP_ALIVE, state="SESSION_STATE_ALIVE"))
+    eventually(lambda: connection_of(client).servers.is_balanced)
+    leaders = client.follow_leader("/lock")
+    pool.submit(list, leaders)
+    send_as(2, peer, peer.request(messages.OBSERVE)[0], reply(messages.OBSERVE))
+    eventually(lambda: leaders.health.stale is None)
+    for server_id in (1, 2):
+        start_watch(server_id, peer, client, pool, f"/{server_id}")
+    return peer
+
+
+def start_watch(server_id, peer, client, pool, path):
+    changes = client.watch(path)
+    pool.submit(next, changes)
+    stream_id, _ = peer.request(messages.WATCH)
+    send_as(server_id, peer, stream_id, reply(messages.WATCH, items=[{"created": {"zxid": 100}}]))
+    eventually(lambda: changes.health.stale is None)
+    return stream_id
+
+
+def start_tree(peer, client, pool):
+    """Returns the id of a stream at server 2, and the future of the tree's second znode."""
+    tree = client.tree("/")
+    root = pool.submit(next, tree)
+    stream_id, _ = peer.request(messages.STREAM_TREE)
+    send_as(2, peer, stream_id, reply(messages.STREAM_TREE, nodes=[{"path": "/"}]))
+    root.result(WAIT_MAX)
+    return stream_id, pool.submit(next, tree)
+
+
+@pytest.fixture
+def patient_streams(clock, monkeypatch):
+    for module in (watch, leader):
+        monkeypatch.setattr(module, "SILENCE_MAX", limits.LONG)
+
+
+@pytest.fixture
+def large_pool():
+    pool = ThreadPoolExecutor(max_workers=8)
+    yield pool
+    pool.shutdown(wait=False)
+
+
+def expect_streams_of_second_server(peer):
+    assert peer.request(messages.WATCH)[1].create.path == "/2"
+    peer.request(messages.OBSERVE)
+    peer.request(messages.KEEP_ALIVE)
+    peer.wait(0)
+    assert peer.count(messages.WATCH) == 0
+
+
+@pytest.mark.usefixtures("patient_streams")
+@pytest.mark.parametrize("stalled", ["Channel", "tree"])
+def test_streams_leave_a_server_that_has_stalled_on_another_stream(server, client, large_pool, stalled):
+    peer = start_streams(server, client, large_pool)
+    connection = connection_of(client)
+    if stalled == "tree":
+        start_tree(peer, client, large_pool)
+    else:
+        reading = large_pool.submit(client.get, "/a")
+        answer_as(2, peer, get={})
+        reading.result(WAIT_MAX)
+        large_pool.submit(client.get, "/a")
+        peer.operation()
+    connection.servers.served_at = math.inf  # as if server 1 replied all the time
+    peer.wait_until(lambda: peer.count(messages.WATCH), STEP)
+    expect_streams_of_second_server(peer)
+    assert connection_of(client) is connection
+
+
+@pytest.mark.usefixtures("patient_streams")
+def test_streams_except_trees_leave_an_unavailable_server_and_keep_the_connection(server, client, large_pool):
+    """No server has served within the stall timeout, so a stream that failed by itself would take the connection."""
+    peer = start_streams(server, client, large_pool)
+    connection = connection_of(client)
+    tree_id, second_znode = start_tree(peer, client, large_pool)
+    connection.servers.served_at -= 2 * STALL_TIMEOUT
+    large_pool.submit(client.get, "/a")
+    answer_as(2, peer, error={"reason": "ERROR_REASON_UNAVAILABLE"})
+    expect_streams_of_second_server(peer)
+    assert connection_of(client) is connection
+    send_as(2, peer, tree_id, reply(messages.STREAM_TREE, nodes=[{"path": "/a"}]))
+    assert second_znode.result(WAIT_MAX).path == "/a"
+
+
+@pytest.mark.usefixtures("patient_streams")
+@pytest.mark.parametrize(("reason", "paths"), [("UNAVAILABLE", {"/2", "/failing"}), ("THROTTLED", {"/failing"})])
+def test_streams_leave_the_server_of_a_watch_only_if_it_is_unavailable(server, client, large_pool, reason, paths):
+    peer = start_streams(server, client, large_pool)
+    stream_id = start_watch(2, peer, client, large_pool, "/failing")
+    canceled = {"canceled": {"error": {"reason": f"ERROR_REASON_{reason}"}}}
+    send_as(2, peer, stream_id, reply(messages.WATCH, items=[canceled]))
+    assert {peer.request(messages.WATCH)[1].create.path for _ in paths} == paths
+    peer.wait(STEP)
+    peer.wait(0)
+    assert peer.count(messages.WATCH) == 0
 
 
 def test_balanced_connection_is_left_if_none_of_its_servers_serves(server, client, pool):

@@ -340,9 +340,9 @@ class Calls:
         # A healthy server may need longer than a short limit.
         if isinstance(error, Timeout) and call.deadline + STALL_TOLERANCE < _stalls_at(connection, call, stall_timeout):
             return
+        self.context.connections.record_failure(connection, error, stall_timeout)
         if connection.servers.is_balanced:
             connection.retire_channel(call)
-        self.context.connections.record_failure(connection, error, stall_timeout)
 
 
 def _stalls_at(connection: Connection, call: Call, stall_timeout: float) -> float:

@@ -9,7 +9,7 @@ import weakref
 from quorate_client.calls import STALL_TOLERANCE, Context
 from quorate_client.errors import QuorateError
 from quorate_client.future import Future
-from quorate_client.messages import KEEP_ALIVE, ROLE_LOOKING, STREAM_TREE, WATCH, Message, Method
+from quorate_client.messages import KEEP_ALIVE, OBSERVE, ROLE_LOOKING, STREAM_TREE, WATCH, Message, Method
 from quorate_client.transport.connection import Connection
 
 
@@ -37,6 +37,8 @@ class Stream:
         self.close.atexit = False  # `atexit` functions may still use the session
         self._message: Future[Message | None] | None = None
         self._awaited_since = 0.0
+        self._server_id = 0  # in the last header
+        self._given_up: Future[None] = Future()  # that server, on another stream; only for streams that can resume
 
     @property
     def silence(self) -> float:
@@ -72,12 +74,15 @@ class Stream:
         message = self._next_message()
         # A tree ends soon, and could not continue on another server.
         retired = () if self._method is STREAM_TREE else (self._connection.retired,)
-        await self._context.runtime.wait_any(message, *interrupts, *retired, timeout=max(timeout, 0))
+        await self._context.runtime.wait_any(message, *interrupts, *retired, self._given_up, timeout=max(timeout, 0))
         if message.is_done:
             return await self._take_message(message)
         if any(future.is_done for future in retired):
             kind = GoneAwayError if self._connection.has_gone_away else QuorateError
             raise await self.fail(kind("CONNECTION_LOST", "the client has left the server"))
+        if self._given_up.is_done:
+            self.close()  # not `fail`: the failure of the other stream has had all its consequences
+            raise QuorateError("CONNECTION_LOST", "the server has failed on another stream")
         return None
 
     async def receive_unless_silent(self, timeout: float, *interrupts: Future[None]) -> Message | None:
@@ -123,6 +128,7 @@ class Stream:
 
         Returns the error for the caller, which is `CONNECTION_LOST` if another stream can continue with a newer token.
         """
+        has_stalled = self._message is not None
         self.close()
         # Servers of the first release reject a newer token as an unknown request.
         is_rejected = error.reason == "BAD_ARGUMENTS" and self._newest_token != self._first_token
@@ -135,7 +141,15 @@ class Stream:
             self._context.connections.leave_server(self._connection, self.served_within)
         elif error.reason in ("CONNECTION_LOST", "TIMEOUT", "UNAVAILABLE"):
             self._context.connections.record_failure(self._connection, error, self.served_within)
+        if (has_stalled or error.reason == "UNAVAILABLE") and not self._connection.retired.is_done:
+            self._connection.servers.give_up(self._server_id)
         return error
+
+    def _record_server(self, server_id: int) -> None:
+        if server_id and server_id != self._server_id:
+            self._server_id = server_id
+            if self._method in (WATCH, OBSERVE, KEEP_ALIVE):
+                self._given_up = self._connection.servers.given_up(server_id)
 
     def _next_message(self) -> Future[Message | None]:
         if self._message is None:
@@ -152,6 +166,7 @@ class Stream:
             error = failure
         else:
             if message is not None:
+                self._record_server(message.header.server_id)
                 is_looking = message.header.role == ROLE_LOOKING
                 self._context.connections.record_reply(self._connection, self.served_within, is_looking=is_looking)
                 return message

@@ -47,6 +47,8 @@ class Channel:
         self.used_at = time.monotonic()
         self.reply_due = math.inf
         """The time by which the next reply has to come, while one is owed, even if no caller waits for it any more."""
+        self.server_id = 0
+        """That in the last header; 0 before the first."""
         self.metadata = metadata
         self._transfers = link.transfers
         self._servers = link.servers
@@ -104,6 +106,7 @@ class Channel:
             if response.HasField("header"):
                 # Before any caller continues, so that its next read has this state as `min_zxid`.
                 self._observed.record(header, max([0, *map(_zxid_of, replies)]))
+                self.server_id = header.server_id
                 self._servers.record_id(header.server_id)
             now = time.monotonic()
             if replies:

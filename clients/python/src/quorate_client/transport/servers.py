@@ -1,7 +1,8 @@
 """`Servers`: which servers reply on a connection.
 
 A connection is *balanced* if a proxy passes its streams to different servers. If one of them fails, the client replaces
-only the stream. A new connection would spread all streams over all servers again, so that another one would fail.
+only the streams at that server. A new connection would spread all streams over all servers again, so that another one
+would fail.
 """
 
 from __future__ import annotations
@@ -9,6 +10,7 @@ from __future__ import annotations
 import math
 import time
 
+from quorate_client.future import Future
 from quorate_client.messages import ROLE_LOOKING, Message
 
 
@@ -20,10 +22,23 @@ class Servers:
         self.served_at = -math.inf
         """The last time at which a server with a leader has replied."""
         self._first_id = 0
+        self._given_up: dict[int, Future[None]] = {}
 
     def has_other(self, within: float) -> bool:
         """Returns whether the connection is balanced, and one of its servers has served in these last seconds."""
         return self.is_balanced and time.monotonic() - self.served_at < within
+
+    def given_up(self, server_id: int) -> Future[None]:
+        """Returns a future that is done when the client next gives up this server, and keeps the connection."""
+        return self._given_up.setdefault(server_id, Future())
+
+    def give_up(self, server_id: int) -> None:
+        """Ends the resumable streams at a server that has stalled or is unavailable. For any thread.
+
+        A quiet watch would take long to notice the fault by itself. `server_id` is 0 if it is unknown.
+        """
+        if self.is_balanced and server_id and (given_up := self._given_up.pop(server_id, None)) is not None:
+            given_up.set_result(None)
 
     def record_id(self, server_id: int) -> None:
         if server_id != self._first_id and server_id:
