@@ -10,7 +10,12 @@ type Extension = (due: number) => number;
  * Calls `callback` after `milliseconds`, which have no upper limit. Whenever the time is over, a positive result of
  * `extensionMs` extends it. Returns a function that stops the timer.
  */
-export function startTimer(milliseconds: number, callback: () => void, extensionMs?: Extension): () => void {
+export function startTimer(
+  milliseconds: number,
+  callback: () => void,
+  extensionMs?: Extension,
+  keepsProcess = true,
+): () => void {
   let timer: ReturnType<typeof setTimeout>;
   let due: number | undefined;
   const start = (remaining: number) => {
@@ -22,6 +27,7 @@ export function startTimer(milliseconds: number, callback: () => void, extension
       else callback();
     };
     timer = setTimeout(onEnd, Math.min(remaining, TIMER_MAX_MS));
+    if (!keepsProcess) timer.unref?.();
   };
   start(milliseconds);
   return () => clearTimeout(timer);
@@ -90,6 +96,8 @@ export interface Limits {
   timeoutMs: number;
   /** See {@link startTimer}. */
   extensionMs?: Extension;
+  /** Whether the timer keeps the process running. Default: true. */
+  keepsProcess?: boolean;
   /** Returns the reason of the signal after `timeoutMs`. */
   timeoutError: () => Error;
 }
@@ -97,7 +105,8 @@ export interface Limits {
 /** Runs `work` with a signal that aborts as soon as one of `signals` does, or after `timeoutMs`. */
 export async function runWithin<T>(limits: Limits, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const controller = new LinkedAbortController(limits.signals);
-  const stopTimer = startTimer(limits.timeoutMs, () => controller.abort(limits.timeoutError()), limits.extensionMs);
+  const onTimeout = () => controller.abort(limits.timeoutError());
+  const stopTimer = startTimer(limits.timeoutMs, onTimeout, limits.extensionMs, limits.keepsProcess);
   try {
     controller.signal.throwIfAborted();
     return await work(controller.signal);

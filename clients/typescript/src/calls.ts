@@ -81,11 +81,11 @@ export class Calls {
     method: DescMethodServerStreaming<I, O>,
     message: MessageInitShape<I>,
     read: (reply: MessageShape<O>) => Iterable<T>,
-    options: ReadOptions & Pick<StreamLimits, "isQuiet" | "onConnection">,
+    options: ReadOptions & Pick<StreamLimits, "isQuiet" | "isResumable" | "onConnection">,
     newCheck?: () => ReplyCheck<MessageShape<O>>,
   ): AsyncGenerator<T, void, undefined> {
     const { core } = this;
-    const { timeoutMs = core.timeoutMs, isQuiet, onConnection } = options;
+    const { timeoutMs = core.timeoutMs, isQuiet, isResumable, onConnection } = options;
     const sent = this.readOptions(options);
     let bound: State | undefined;
     const requests = async function* () {
@@ -97,7 +97,7 @@ export class Calls {
     const signals = [options.signal, core.closed, this.sessionClosed];
     const open = async (limit: AbortSignal) => {
       const silenceMaxMs = core.stallTimeoutMs;
-      const stream = { requests, read, signals: [limit, ...signals], silenceMaxMs, isQuiet, onConnection };
+      const stream = { requests, read, signals: [limit, ...signals], silenceMaxMs, isQuiet, isResumable, onConnection };
       for (;;) {
         try {
           const items = openStream(core, method, { ...stream, check: newCheck?.() });

@@ -36,7 +36,7 @@ export interface Connection {
  */
 export type Dial = (address: Address, signal: AbortSignal, freshness: Freshness) => Promise<Connection>;
 
-const DIAL_TIMEOUT_MS = 2_000;
+export const DIAL_TIMEOUT_MS = 2_000;
 
 /** Runs `connect` with a signal that also aborts when it is time to try another way, or another server. */
 export function withinDialLimit<T>(
@@ -45,7 +45,8 @@ export function withinDialLimit<T>(
   advice = "",
 ): Promise<T> {
   const timeoutError = () => new Error(`no reply within ${DIAL_TIMEOUT_MS} ms${advice}`);
-  return runWithin({ signals: [signal], timeoutMs: DIAL_TIMEOUT_MS, timeoutError }, connect);
+  // Only the socket decides whether the process keeps running.
+  return runWithin({ signals: [signal], timeoutMs: DIAL_TIMEOUT_MS, timeoutError, keepsProcess: false }, connect);
 }
 
 /** Elections are shorter. So a server without a leader for this time is probably cut off from the others. */

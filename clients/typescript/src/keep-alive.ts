@@ -38,6 +38,7 @@ export async function* keepAlive(
       signals,
       silenceMaxMs: timeoutMs,
       servedWithinMs: intervalMs,
+      isResumable: true,
       async *requests({ token, signal, fail, transfers }) {
         const onStall = () => fail(new QuorateError("CONNECTION_LOST", "the server has not replied to a keep-alive"));
         // If the server does not reply, the last third of the timeout is left for another server.

@@ -27,6 +27,8 @@ export function race<C, T>(
       const own = new LinkedAbortController([signal]);
       running.add(own);
       if (untried.length > 1) timer = setTimeout(() => void tryNext(), NEXT_ADDRESS_MS);
+      // Only the attempts decide whether the process keeps running.
+      timer?.unref?.();
       try {
         const result = await attempt(untried.shift()!, own.signal);
         if (isWon) return discard(result);

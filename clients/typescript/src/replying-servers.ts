@@ -1,12 +1,22 @@
 // ReplyingServers: whether a proxy balances the streams of one connection over several servers.
 //
 // If one of three such servers hangs, only its streams are replaced. A new connection would spread all streams over all
-// servers again, so that one of them would meet the faulty server each time.
+// servers again, so that one of them would meet the faulty server each time. A quiet stream would notice the fault
+// only much later, so it ends as soon as another stream has given up its server.
 
 import { Role } from "./proto/quorate/v1/common_pb.js";
 import type { Header } from "./transport.js";
 
+/** A watch, a followed leader or a stream of keep-alives: its owner continues on a new stream. */
+export interface ResumableStream {
+  /** The server of the last reply; 0 before the first one. */
+  serverId: number;
+  end(): void;
+}
+
 export class ReplyingServers {
+  /** Each one has to leave the set at its end. */
+  readonly resumable = new Set<ResumableStream>();
   /** The server of the first reply; 0 before that. */
   #firstId = 0;
   #isBalanced = false;
@@ -23,6 +33,12 @@ export class ReplyingServers {
     this.#firstId ||= serverId;
     if (serverId !== 0 && serverId !== this.#firstId) this.#isBalanced = true;
     if (showsProgress && role !== Role.LOOKING) this.#servedAt = now;
+  }
+
+  /** Ends the resumable streams of a server that was given up. The id 0 names no server. */
+  endStreamsOf(serverId: number): void {
+    if (!this.#isBalanced || serverId === 0) return;
+    for (const stream of this.resumable) if (stream.serverId === serverId) stream.end();
   }
 
   /** Whether a new stream can reach a server that has served within this time. */

@@ -7,6 +7,7 @@ import { LinkedAbortController, runWithin, unlessAborted } from "./abort.js";
 import type { Core } from "./core.js";
 import type { Connection } from "./connections.js";
 import { errorOfStatus, hasReason, QuorateError } from "./errors.js";
+import type { ResumableStream } from "./replying-servers.js";
 import { TimeSlice } from "./time-slice.js";
 import type { TransferProgress } from "./transfer-progress.js";
 import type { Reply } from "./transport.js";
@@ -36,6 +37,8 @@ export interface StreamLimits {
   onConnection?: (transfers: TransferProgress) => void;
   /** Whether the first reply is due like that of a call, and later ones have no time limit. */
   isQuiet?: boolean;
+  /** Whether the caller continues on a new stream, so that this one can end when its server is given up. */
+  isResumable?: boolean;
 }
 
 /** Checks the course of one stream. An error that a method throws ends the stream as if the server had sent it. */
@@ -72,15 +75,22 @@ export async function* openStream<I extends DescMessage, O extends DescMessage, 
   const { signal } = controller;
   const failure = new AbortController();
   let connection: Connection | undefined;
+  let isSilent = false;
+  let givenUp: QuorateError | undefined;
+  const own: ResumableStream = {
+    serverId: 0,
+    end: () =>
+      failure.abort((givenUp ??= new QuorateError("CONNECTION_LOST", "the server has failed on another stream"))),
+  };
   const limits = {
     signals: [signal, failure.signal],
     timeoutMs: waitMs + silenceMaxMs,
     extensionMs: (due: number) => connection!.transfers.extensionMs(due, silenceMaxMs),
-    timeoutError: () =>
-      new QuorateError(
-        "CONNECTION_LOST",
-        `the server has sent nothing for ${waitMs + silenceMaxMs} ms${silenceAdvice}`,
-      ),
+    timeoutError: () => {
+      isSilent = true;
+      const message = `the server has sent nothing for ${waitMs + silenceMaxMs} ms${silenceAdvice}`;
+      return new QuorateError("CONNECTION_LOST", message);
+    },
   };
   let status: ConnectError | undefined;
   const receive = <R>(next: () => Promise<R>) =>
@@ -93,6 +103,7 @@ export async function* openStream<I extends DescMessage, O extends DescMessage, 
     connection = await unlessAborted(connections.get(), signal);
     const { address, transport, transfers } = connection;
     onConnection?.(transfers);
+    if (options.isResumable) connection.servers?.resumable.add(own);
     const fail = (error: QuorateError) => failure.abort(error);
     // The transport would report an invalid request as a failure of the connection.
     const checked = async function* (token: string | undefined) {
@@ -121,7 +132,9 @@ export async function* openStream<I extends DescMessage, O extends DescMessage, 
     if (isQuiet) limits.timeoutMs = Infinity;
     const timeSlice = new TimeSlice();
     for (let reply = first; !reply.done; reply = await receive(() => replies.next())) {
-      connections.onReply(connection, (reply.value as Reply).header);
+      const { header } = reply.value as Reply;
+      if (header) own.serverId = header.serverId;
+      connections.onReply(connection, header);
       check?.onReply(reply.value);
       yield* timeSlice.share(read(reply.value));
     }
@@ -135,15 +148,16 @@ export async function* openStream<I extends DescMessage, O extends DescMessage, 
     }
     // A server replies `UNAVAILABLE` only after a wait for its leader, so the client leaves the server at once.
     const cannotServe = hasReason(error, "CONNECTION_LOST", "TIMEOUT", "UNAVAILABLE");
-    if (connection && cannotServe && !signal.aborted)
-      connections.onLoss(
-        connection,
-        error,
-        error.reason === "CONNECTION_LOST" ? status : undefined,
-        options.servedWithinMs,
-      );
+    if (connection && cannotServe && !signal.aborted && error !== givenUp) {
+      const isLost = error.reason === "CONNECTION_LOST";
+      connections.onLoss(connection, error, isLost ? status : undefined, options.servedWithinMs);
+      // A stream that is lost without a stall may have been cut by the proxy, which says nothing about its server.
+      const hasStalled = isSilent || error === failure.signal.reason;
+      if (hasStalled || !isLost) connection.servers?.endStreamsOf(own.serverId);
+    }
     throw error;
   } finally {
+    connection?.servers?.resumable.delete(own);
     controller.detach();
     controller.abort();
     pool.release(connections);

@@ -50,6 +50,7 @@ export const openWatch: OpenWatch = async function* (core, cursor, options) {
   try {
     yield* openStream(core, WatchService.method.watch, {
       ...options,
+      isResumable: true,
       requests: async function* ({ token, signal }) {
         yield { action: { case: "create" as const, value: cursor.request(core.freshness.bound) } };
         for await (const newer of core.credentials.renewals(token, signal)) {

@@ -10,11 +10,15 @@ import { setImmediate } from "node:timers/promises";
 import { now } from "../src/clock.js";
 import type { QuorateError } from "../src/errors.js";
 import { ErrorReason } from "../src/proto/quorate/v1/common_pb.js";
+import { ObserveResponseSchema } from "../src/proto/quorate/v1/lock_pb.js";
 import { ChannelResponseSchema, KeepAliveResponseSchema, SessionState } from "../src/proto/quorate/v1/session_pb.js";
+import { WatchResponseSchema } from "../src/proto/quorate/v1/watch_pb.js";
+import { StreamTreeResponseSchema } from "../src/proto/quorate/v1/znode_pb.js";
+import { followLeader } from "../src/recipes/leader.js";
 import { Session } from "../src/session.js";
 import { Clock } from "./clock.js";
 import { header } from "./fake.js";
-import { encode, Peer, type PeerChannel, replyTo } from "./peer.js";
+import { encode, ignore, Peer, type PeerChannel, replyTo } from "./peer.js";
 
 const A_MINUTE = { timeoutMs: 60_000 };
 
@@ -59,18 +63,75 @@ async function startIdle(context: TestContext) {
   return { ...setup, channel };
 }
 
+async function until(condition: () => unknown): Promise<void> {
+  while (!condition()) await setImmediate();
+}
+
+/** Makes a write on an idle connection, and lets 3 s pass in silence. `check` is on the throwaway connection. */
+async function startSilence(context: TestContext, timeoutMs = 10_000) {
+  const setup = await startIdle(context);
+  const { clock, peer, client, rpcs, channel } = setup;
+  const outcome = client.set("/a", "", { timeoutMs }).then(() => "written", reasonOf);
+  await until(() => channel.unread.length > 0);
+  peer.onChannel = (other) => other.serve();
+  const { session } = channel.stream;
+  const findCheck = () => rpcs.find((rpc) => rpc.session !== session);
+  clock.advance(3_000);
+  await until(() => channel.stream.destroyed || findCheck());
+  assert.ok(!channel.stream.destroyed, "the client has closed the connection at once");
+  const check = findCheck()!;
+  const throwawayClosed = new Promise((resolve) => check.session!.on("close", resolve));
+  return { ...setup, outcome, check, throwawayClosed };
+}
+
 for (const timeoutMs of [10_000, 100]) {
-  test(`an idle connection on which nothing arrives is closed 3 s after a call of ${timeoutMs} ms`, async (context) => {
-    const { clock, peer, client, channel } = await startIdle(context);
-    const first = client.set("/a", "", { timeoutMs }).then(() => "written", reasonOf);
-    await channel.next();
-    peer.onChannel = (other) => other.serve();
-    clock.advance(3_000);
-    assert.equal(await first, timeoutMs > 3_000 ? "written" : "TIMEOUT");
+  test(`a silent connection is closed if another one responds, after a call of ${timeoutMs} ms`, async (context) => {
+    const { clock, peer, client, channel, outcome, check, throwawayClosed } = await startSilence(context, timeoutMs);
+    check.respond({ ":status": 404 });
+    await throwawayClosed;
+    clock.advance(250);
+    await channel.ended;
+    assert.equal(await outcome, timeoutMs > 3_000 ? "written" : "TIMEOUT");
     await client.set("/a", "");
-    assert.equal(peer.counts.connections, 2);
+    assert.equal(peer.counts.connections, 3);
   });
 }
+
+test("a server that pauses keeps an idle connection", async (context) => {
+  const { clock, peer, channel, outcome, throwawayClosed } = await startSilence(context);
+  clock.advance(2_000);
+  await throwawayClosed;
+  clock.advance(1_000);
+  await channel.answer();
+  assert.equal(await outcome, "written");
+  assert.deepEqual(peer.counts, { connections: 2, channels: 1, unary: 0 });
+});
+
+test("a server that continues may answer the throwaway connection first", async (context) => {
+  const { clock, peer, client, pass, channel, outcome, check, throwawayClosed } = await startSilence(context);
+  check.respond({ ":status": 404 });
+  await throwawayClosed;
+  clock.advance(249);
+  channel.serve();
+  assert.equal(await outcome, "written");
+  await pass(1_000);
+  await client.set("/a", "");
+  assert.deepEqual(peer.counts, { connections: 2, channels: 1, unary: 0 });
+});
+
+test("the throwaway connection ends with the client", async (context) => {
+  const { client, throwawayClosed } = await startSilence(context);
+  client.close();
+  await throwawayClosed;
+});
+
+test("the throwaway connection ends when a byte arrives on the idle one", async (context) => {
+  const { clock, channel, outcome, throwawayClosed } = await startSilence(context);
+  await channel.answer();
+  assert.equal(await outcome, "written");
+  clock.advance(500);
+  await throwawayClosed;
+});
 
 test("a slow server keeps an idle connection by any response to the health check", async (context) => {
   const { clock, peer, client, rpcs, channel } = await startIdle(context);
@@ -205,4 +266,113 @@ test("on a balanced connection, only the stream of keep-alives without a reply i
   await pass(0);
   assert.equal(session.state, "RECONNECTED");
   assert.equal(peer.counts.connections, 1);
+});
+
+/** Adds long-lived streams and a tree at server 2, and a watch at server 1. Later streams reach server 1. */
+async function startStreams(context: TestContext, sessionTimeoutMs = 60_000) {
+  const setup = await startBalanced(context);
+  const { peer, client, pass } = setup;
+  const opened: string[] = [];
+  let serverId = 2;
+  peer.onRpc = (stream, path) => {
+    const method = path.slice(path.lastIndexOf("/") + 1);
+    opened.push(method);
+    const reply = { header: { ...header(1n), serverId } };
+    const created = { item: { case: "created" as const, value: { zxid: 1n } } };
+    const messages: Record<string, Uint8Array> = {
+      Watch: encode(WatchResponseSchema, { ...reply, items: [created] }),
+      KeepAlive: encode(KeepAliveResponseSchema, { ...reply, state: SessionState.ALIVE }),
+      Observe: encode(ObserveResponseSchema, reply),
+      StreamTree: encode(StreamTreeResponseSchema, reply),
+    };
+    stream.resume().respond({ "content-type": "application/grpc" });
+    stream.write(messages[method]!);
+  };
+  const consume = async (items: AsyncIterable<unknown>) => {
+    for await (const _ of items);
+  };
+  const credential = { sessionId: 7n, secret: new Uint8Array(16) };
+  new Session(client.calls.core, { credential, timeoutMs: sessionTimeoutMs }, now() + sessionTimeoutMs);
+  consume(client.watch("/a")).catch(ignore);
+  consume(followLeader(client.calls, "/a", undefined)).catch(ignore);
+  // A followed leader begins with a stream for the present state.
+  while (opened.length < 4) await pass(0);
+  await pass(0);
+  const startTree = async () => {
+    serverId = 2;
+    consume(client.tree("/a", A_MINUTE)).catch(ignore);
+    while (!opened.includes("StreamTree")) await pass(0);
+    opened.length = 0;
+    serverId = 1;
+  };
+  serverId = 1;
+  consume(client.watch("/b")).catch(ignore);
+  while (opened.length < 5) await pass(0);
+  opened.length = 0;
+  /** Returns the methods of the streams that were opened since. */
+  const reopened = async () => {
+    for (let round = 0; round < 5; round++) await pass(0);
+    assert.equal(peer.counts.connections, 1);
+    return opened.sort();
+  };
+  return { ...setup, startTree, reopened };
+}
+
+const LONG_LIVED = ["KeepAlive", "Observe", "Watch"];
+
+test("long-lived streams leave the server of a Channel that has stalled, and a tree stays", async (context) => {
+  const { client, pass, read, startTree, reopened } = await startStreams(context);
+  await pass(2_000);
+  await startTree();
+  await client.set("/a", "");
+  await pass(1_400);
+  await read;
+  assert.deepEqual(await reopened(), LONG_LIVED);
+});
+
+test("long-lived streams leave the server of a Channel that is unavailable", async (context) => {
+  const { read, faulty, reopened } = await startStreams(context);
+  const error = { reason: ErrorReason.UNAVAILABLE };
+  await answerAs(2, faulty, ({ id }) => ({ id, result: { case: "error", value: error } }));
+  await read;
+  assert.deepEqual(await reopened(), LONG_LIVED);
+});
+
+test("long-lived streams leave the server of a keep-alive that has stalled", async (context) => {
+  const { client, pass, read, faulty, reopened } = await startStreams(context, 6_000);
+  await Promise.all([answerAs(2, faulty), read]);
+  await pass(1_000);
+  await pass(1_000);
+  await pass(1_000);
+  await client.set("/a", "");
+  await pass(1_000);
+  assert.deepEqual(await reopened(), LONG_LIVED);
+});
+
+test("a stream that stalls without a header ends no other stream", async (context) => {
+  const { peer, client, pass, read, faulty, reopened } = await startStreams(context);
+  await Promise.all([answerAs(2, faulty), read]);
+  const { onRpc } = peer;
+  peer.onRpc = () => (peer.onRpc = onRpc);
+  client.tree("/a", A_MINUTE).next().catch(ignore);
+  await until(() => peer.onRpc === onRpc);
+  await pass(2_000);
+  await client.set("/a", "");
+  await pass(1_400);
+  assert.deepEqual(await reopened(), ["StreamTree"]);
+});
+
+test("a stream that a proxy resets ends no other stream", async (context) => {
+  const { peer, client, pass, read, faulty, reopened } = await startStreams(context);
+  await Promise.all([answerAs(2, faulty), read]);
+  const { onRpc } = peer;
+  const opened = new Promise<ServerHttp2Stream>((resolve) => (peer.onRpc = resolve));
+  client.tree("/a", A_MINUTE).next().catch(ignore);
+  const tree = await opened;
+  peer.onRpc = onRpc;
+  tree.resume().respond({ "content-type": "application/grpc" });
+  tree.write(encode(StreamTreeResponseSchema, { header: { ...header(1n), serverId: 2 } }));
+  await pass(0);
+  tree.destroy();
+  assert.deepEqual(await reopened(), ["StreamTree"]);
 });

@@ -79,6 +79,8 @@ export class Channel implements AttemptQueue {
   readonly #waiting = new Queue<Attempt>();
   /** Attempts that wait for their replies, with the ids of their operations, which count from 1. */
   readonly #sent = new Queue<{ id: number; attempt: Attempt }>();
+  /** The server of the last message; 0 before the first one. */
+  #serverId = 0;
   #lastSentId = 0;
   #lastAnsweredId = 0;
   /** Whether the last call that was sent is above {@link SHARED_BYTES_MAX}, even if it was abandoned since. */
@@ -135,6 +137,7 @@ export class Channel implements AttemptQueue {
     if (this.hasEnded) return;
     this.#state = "ended";
     this.rpc.cancel();
+    this.owner.servers.endStreamsOf(this.#serverId);
     this.#failSent(new ConnectError("the server does not reply", Code.Unavailable), true);
     const now = performance.now();
     for (let attempt; (attempt = this.#waiting.shift());) {
@@ -220,6 +223,7 @@ export class Channel implements AttemptQueue {
     const now = performance.now();
     const hasProgress = !this.#isProbing() && replies.some(showsProgress);
     if (header) {
+      this.#serverId = header.serverId;
       for (const { zxid } of replies) if (zxid > header.zxid) header.zxid = zxid;
       this.owner.freshness.record(header, now);
       this.owner.servers.record(header, hasProgress, now);
@@ -229,8 +233,10 @@ export class Channel implements AttemptQueue {
     if (hasProgress) this.repliedAt = now;
     this.#replyDue = now + this.#stallTimeoutMs;
     // The next Channel can reach another server.
-    if (this.owner.servers.isBalanced && replies.some(isUnavailable)) this.#state = "retired";
+    const isGivenUp = this.owner.servers.isBalanced && replies.some(isUnavailable);
+    if (isGivenUp) this.#state = "retired";
     for (const reply of replies) this.#onReply(reply, header, now);
+    if (isGivenUp) this.owner.servers.endStreamsOf(this.#serverId);
     if (this.#waiting.first || this.#state === "retired" || !this.owner.isOpen()) this.#scheduleFlush();
   }
 

@@ -7,7 +7,7 @@ import tls from "node:tls";
 import { unlessAborted } from "../abort.js";
 import type { Address } from "../address.js";
 import type { Attempt } from "../attempt.js";
-import type { Connection } from "../connections.js";
+import { type Connection, DIAL_TIMEOUT_MS } from "../connections.js";
 import type { Freshness } from "../freshness.js";
 import { ReplyingServers } from "../replying-servers.js";
 import { REFLECTION_PATH, REFLECTION_REQUEST, requireTenantSupport } from "../tenant-support.js";
@@ -38,14 +38,21 @@ export interface DialOptions {
   /** Whether to fail if the server does not support tenants. */
   needsTenants: boolean;
   freshness: Freshness;
+  /** Whether nobody waits for the connection, so that it must not keep the process running. */
+  isThrowaway?: boolean;
+}
+
+interface Http2Connection extends Connection {
+  readonly grpc: GrpcSession;
 }
 
 /** Connects to a server. */
-export async function dialHttp2(address: Address, signal: AbortSignal, options: DialOptions): Promise<Connection> {
+export async function dialHttp2(address: Address, signal: AbortSignal, options: DialOptions): Promise<Http2Connection> {
   const url = new URL(address.url);
   let isReached = false;
   const handshake = (socket: Socket, signal: AbortSignal) => {
     isReached = true;
+    if (options.isThrowaway) socket.unref();
     return start(address, socket, signal, options).catch((error: Error) => {
       socket.destroy();
       throw explain(error);
@@ -63,8 +70,27 @@ export async function dialHttp2(address: Address, signal: AbortSignal, options: 
   }
 }
 
+/** Tells whether the other end responds to a health check on a new connection, which it then closes. */
+async function responds(address: Address, signal: AbortSignal, options: DialOptions): Promise<boolean> {
+  let throwaway: Http2Connection | undefined;
+  try {
+    throwaway = await dialHttp2(address, signal, { ...options, needsTenants: false, isThrowaway: true });
+    // The handshake is not enough: a proxy makes it without its server.
+    return await unlessAborted(throwaway.grpc.responds(DIAL_TIMEOUT_MS), signal);
+  } catch {
+    return false;
+  } finally {
+    throwaway?.close();
+  }
+}
+
 /** Starts TLS, if the address has it, and HTTP/2. */
-async function start(address: Address, tcp: Socket, signal: AbortSignal, options: DialOptions): Promise<Connection> {
+async function start(
+  address: Address,
+  tcp: Socket,
+  signal: AbortSignal,
+  options: DialOptions,
+): Promise<Http2Connection> {
   const url = new URL(address.url);
   const hasTls = url.protocol === "https:";
   const socket = hasTls ? await startTls(tcp, hostOf(url), signal, options.tls) : tcp;
@@ -94,14 +120,16 @@ async function start(address: Address, tcp: Socket, signal: AbortSignal, options
   const grpc = new GrpcSession(session, authority);
   const servers = new ReplyingServers();
   const channels = new Channels(grpc, options.freshness, servers);
-  const idleCheck = new IdleCheck(tcp, grpc, close);
+  const idleCheck = new IdleCheck(tcp, grpc, close, (signal) => responds(address, signal, options));
   const send = (attempt: Attempt) => {
     idleCheck.onAttempt(attempt);
     channels.send(attempt);
   };
   session.on("goaway", () => channels.onGoaway());
+  session.on("close", () => idleCheck.onClose());
   return {
     address,
+    grpc,
     transport: { send, stream: grpc.stream.bind(grpc) },
     transfers: grpc.transfers,
     servers,

@@ -2,8 +2,10 @@
 //
 // A NAT can forget an idle connection, or that of a frozen process, without telling either end. With one address, the
 // stall timeout would then take the whole time of a call. So after the first call in 10 s, some byte has to arrive
-// within 3 s. Otherwise the client closes the connection, and its calls are retried on another one. After 1 s, a health
-// check makes even a slow server send something.
+// within 3 s. After 1 s, a health check makes even a slow server send something.
+//
+// A server that is only paused is just as silent, and closing its connection would fail calls for nothing. So the
+// client closes the connection, and retries its calls, only if the same address responds on a new connection.
 
 import type { Socket } from "node:net";
 
@@ -26,17 +28,24 @@ const CHECK_TIMEOUT_MS = 3_000;
  */
 const STEP_MS = 500;
 
+/** A server that continues after a pause may serve the new connection first. The idle one has this time to follow. */
+const GRACE_MS = 250;
+
 export class IdleCheck {
   // The first clock stops while the machine is suspended, and the second one can be set back.
   #lastCallAt = performance.now();
   #lastCallAtDate = Date.now();
   /** While a check runs and has not sent its health check: the number of bytes that had arrived at its start. */
   #unaskedAtBytes?: number;
+  /** Aborts the throwaway connection of the present check. */
+  #throwaway?: AbortController;
 
   constructor(
     private readonly socket: Socket,
     private readonly session: GrpcSession,
     private readonly close: () => void,
+    /** Tells whether the address responds on a throwaway connection. */
+    private readonly addressResponds: (signal: AbortSignal) => Promise<boolean>,
   ) {}
 
   /** Has to be called before the attempt is sent. */
@@ -52,6 +61,11 @@ export class IdleCheck {
     if (call.message.length > LARGE_BYTES) this.#sendHealthCheck();
   }
 
+  /** Has to be called when the connection has closed. */
+  onClose(): void {
+    this.#throwaway?.abort();
+  }
+
   #start(): void {
     const { bytesRead } = this.socket;
     // The server's settings have arrived, so this runtime does not count, and every connection would seem dropped.
@@ -61,10 +75,33 @@ export class IdleCheck {
   }
 
   #awaitByte(bytesAtStart: number, waitedMs: number): void {
-    if (this.socket.bytesRead !== bytesAtStart) return;
-    if (waitedMs >= CHECK_TIMEOUT_MS) return this.close();
+    if (!this.#isSilent(bytesAtStart)) return;
+    if (waitedMs >= CHECK_TIMEOUT_MS) return void this.#closeIfAddressResponds(bytesAtStart);
     if (waitedMs >= CHECK_DELAY_MS) this.#sendHealthCheck();
     setTimeout(() => this.#awaitByte(bytesAtStart, waitedMs + STEP_MS), STEP_MS).unref();
+  }
+
+  #isSilent(bytesAtStart: number): boolean {
+    return this.socket.bytesRead === bytesAtStart && !this.socket.destroyed;
+  }
+
+  async #closeIfAddressResponds(bytesAtStart: number): Promise<void> {
+    this.#throwaway?.abort();
+    const throwaway = (this.#throwaway = new AbortController());
+    // HTTP/2 reads the socket without events.
+    const abortAfterByte = () => {
+      if (!this.#isSilent(bytesAtStart)) throwaway.abort();
+      if (!throwaway.signal.aborted) setTimeout(abortAfterByte, STEP_MS).unref();
+    };
+    abortAfterByte();
+    const responds = await this.addressResponds(throwaway.signal);
+    throwaway.abort();
+    if (!responds) return;
+    const closeIfSilent = () => {
+      if (this.#isSilent(bytesAtStart)) this.close();
+    };
+    // After a blocked event loop, timers run before the socket is read.
+    setTimeout(() => setImmediate(closeIfSilent), GRACE_MS).unref();
   }
 
   /** Sends at most one for each check, and none after a byte has arrived. */

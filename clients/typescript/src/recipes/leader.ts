@@ -48,7 +48,7 @@ export class Leader extends Content {
 export async function findLeader(
   calls: Calls,
   path: string,
-  options: ReadOptions & Pick<StreamLimits, "onConnection">,
+  options: ReadOptions & Pick<StreamLimits, "isResumable" | "onConnection">,
   isWanted: (leader: Leader | undefined) => boolean = () => true,
 ): Promise<Leader | undefined> {
   const read = ({ holders: [first] }: ObserveResponse) => [
@@ -110,7 +110,7 @@ async function awaitOtherLeader(
     const round = new LinkedAbortController([signal]);
     let stopTimer: (() => void) | undefined;
     try {
-      return await findLeader(calls, path, { signal: round.signal, onConnection }, (leader) => {
+      return await findLeader(calls, path, { signal: round.signal, isResumable: true, onConnection }, (leader) => {
         upkeep.confirm();
         upkeep.expectMessage(PATIENCE_MS);
         stopTimer ??= startTimer(QUIET_MAX_MS, () => round.abort(), extensionMs);
