@@ -1,6 +1,7 @@
 package io.github.quorate.client.internal;
 
 import com.google.protobuf.Message;
+import io.github.quorate.client.Failure;
 import io.github.quorate.client.Reason;
 import io.github.quorate.client.internal.http2.TransferProgress;
 import io.github.quorate.client.internal.proto.CommonProto.ReplyHeader;
@@ -18,7 +19,8 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>All times are those of {@link System#nanoTime}.
  */
-final class Attempt<Q extends Message, R> extends CompletableFuture<List<R>> {
+final class Attempt<Q extends Message, R> extends CompletableFuture<List<R>>
+    implements ResumableStream {
   /** Upper bound of what a Channel adds to a request: id, time limit, tags and gRPC's prefix. */
   private static final int OVERHEAD_BYTES = 32;
 
@@ -48,6 +50,7 @@ final class Attempt<Q extends Message, R> extends CompletableFuture<List<R>> {
   private volatile boolean hasStalled;
 
   private volatile boolean isSent;
+  private volatile int serverId;
   private volatile @Nullable Token token;
   private volatile @Nullable LongPoll<R> poll;
 
@@ -112,6 +115,21 @@ final class Attempt<Q extends Message, R> extends CompletableFuture<List<R>> {
     return token;
   }
 
+  /** Records the server that the attempt's RPC or Channel has named last. */
+  void setServerId(int id) {
+    serverId = id;
+  }
+
+  @Override
+  public int serverId() {
+    return serverId;
+  }
+
+  @Override
+  public void abandon(Failure failure) {
+    fail(new AttemptFailure(failure, null), /* blamesServer= */ false);
+  }
+
   /** Has to be called before the first byte of the request can leave the client. */
   void markSent() {
     isSent = true;
@@ -171,6 +189,12 @@ final class Attempt<Q extends Message, R> extends CompletableFuture<List<R>> {
     if (longPoll.isAwaited() == null) {
       awaitFrom(System.nanoTime() + longPoll.time().toNanos());
     }
+  }
+
+  /** Whether the attempt polls a stream of states. Only such an attempt counts as resumable. */
+  boolean pollsStates() {
+    LongPoll<R> own = poll;
+    return own != null && own.isAwaited() != null;
   }
 
   /** If the attempt polls a stream of states, ends it with this one: now, or after the wait. */

@@ -258,6 +258,7 @@ final class ChannelLane {
     }
     Attempt<?, ?> call = calls.removeSent(reply.getId(), now);
     if (call != null && reply.hasError()) {
+      call.setServerId(sender.serverId());
       call.awaitFrom(progressAt);
       ErrorReason reason = reply.getError().getReason();
       if (reason == ErrorReason.ERROR_REASON_UNAVAILABLE
@@ -335,6 +336,8 @@ final class ChannelLane {
       long now = System.nanoTime();
       calls.awaitFrom(progressAt);
       expired = calls.removeExpired(now);
+      int serverId = stream == null ? 0 : stream.serverId();
+      expired.forEach(call -> call.setServerId(serverId));
       if (expired.stream().anyMatch(Attempt::hasStalled)) {
         retireIfBalanced();
       }

@@ -44,6 +44,7 @@ final class ChannelStream extends ClientCall.Listener<ChannelResponse> {
   private final CompletableFuture<Void> ended = new CompletableFuture<>();
   private volatile @Nullable ClientCall<ChannelRequest, ChannelResponse> rpc;
   private volatile boolean isProxied;
+  private volatile int serverId;
   private long sentBytes;
 
   ChannelStream(ChannelLane lane, @Nullable Token token) {
@@ -53,6 +54,11 @@ final class ChannelStream extends ClientCall.Listener<ChannelResponse> {
 
   @Nullable Token token() {
     return token;
+  }
+
+  /** Returns the server of the last message; 0 before the first one. */
+  int serverId() {
+    return serverId;
   }
 
   /** Opens the stream, and sends the probe. */
@@ -112,6 +118,7 @@ final class ChannelStream extends ClientCall.Listener<ChannelResponse> {
 
   @Override
   public void onMessage(ChannelResponse message) {
+    serverId = message.getHeader().getServerId();
     lane.onMessage(this, message);
     started().request(1);
   }

@@ -1,6 +1,7 @@
 package io.github.quorate.client.internal;
 
 import com.google.protobuf.Message;
+import io.github.quorate.client.Failure;
 import io.github.quorate.client.Reason;
 import io.github.quorate.client.internal.http2.Http2Connection;
 import io.github.quorate.client.internal.http2.TransferProgress;
@@ -49,7 +50,7 @@ final class Connection {
     this.channel = channel;
     this.settings = settings;
     this.delays = delays;
-    this.idleCheck = new IdleCheck(channel, settings, delays);
+    this.idleCheck = new IdleCheck(channel, settings, delays, () -> manager.dialThrowaway(address));
     for (ChannelKind kind : ChannelKind.values()) {
       lanes.put(kind, new ChannelLane(this, settings, delays));
     }
@@ -131,7 +132,9 @@ final class Connection {
               call.remaining(),
               response -> {
                 call.awaitFrom(System.nanoTime());
-                onReply(call.rpc().header().apply(response));
+                ReplyHeader header = call.rpc().header().apply(response);
+                call.setServerId(header.getServerId());
+                onReply(header);
                 if (responses.isEmpty()) {
                   call.checkConfirmation(response);
                 }
@@ -144,6 +147,10 @@ final class Connection {
       return;
     }
     call.whenComplete((done, failure) -> end.cancel(true));
+    if (call.pollsStates()) {
+      servers.add(call);
+      call.whenComplete((done, failure) -> servers.remove(call));
+    }
     end.whenComplete(
         (done, status) -> {
           if (status != null) {
@@ -188,6 +195,25 @@ final class Connection {
   /** Handles the status with which an RPC has failed. */
   void onError(Throwable status) {
     onError(GrpcFailures.headerOf(status));
+  }
+
+  ServersBehind servers() {
+    return servers;
+  }
+
+  /**
+   * Handles that a server has stalled or is unavailable. If the connection has stayed open, ends
+   * the resumable streams of that server: a quiet one would notice the fault only much later.
+   */
+  void endStreamsOf(int serverId) {
+    if (!isOpen()) {
+      return;
+    }
+    var failure = new Failure(Reason.CONNECTION_LOST, "the server has failed on another stream");
+    for (ResumableStream stream : servers.takeStreamsOf(serverId)) {
+      // Not in this thread: it can hold the lock of one watch, and each other watch takes its own.
+      delays.executor().execute(() -> stream.abandon(failure));
+    }
   }
 
   /** Whether a proxy passes the streams to different servers. */

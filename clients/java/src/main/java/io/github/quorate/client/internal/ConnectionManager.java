@@ -3,6 +3,7 @@ package io.github.quorate.client.internal;
 import io.github.quorate.client.Failure;
 import io.github.quorate.client.QuorateException;
 import io.github.quorate.client.Reason;
+import io.github.quorate.client.internal.http2.Http2Connection;
 import io.github.quorate.client.internal.proto.CommonProto.ReplyHeader;
 import io.github.quorate.client.internal.proto.CommonProto.Role;
 import java.time.Duration;
@@ -125,6 +126,11 @@ final class ConnectionManager {
               errors.add(cause.getMessage());
               return dial(first + candidates.size(), errors);
             });
+  }
+
+  /** Opens a connection that only the caller uses. Its outcome changes nothing in the manager. */
+  CompletableFuture<Http2Connection> dialThrowaway(Address address) {
+    return dialer.dialAnyResponder(address);
   }
 
   private synchronized Connection supervise(Connection connection) {

@@ -23,6 +23,11 @@ final class Dialer {
     CompletableFuture<Http2Connection> connect(Route route);
   }
 
+  /** The first call on a connection. Its future fails if the connection is of no use. */
+  private interface FirstCall {
+    CompletableFuture<Void> run(Http2Connection channel, Duration timeout);
+  }
+
   private final Settings settings;
   private final ServerProbe probe;
   private final Delays delays;
@@ -39,10 +44,28 @@ final class Dialer {
    * ConnectException}, or with something {@link Unexpected}. Cancelling it closes the connection.
    */
   CompletableFuture<Http2Connection> dial(Address address) {
+    return dial(address, probe::run);
+  }
+
+  /** Like {@link #dial(Address)}, but accepts any response, even a proxy's that has no server. */
+  CompletableFuture<Http2Connection> dialAnyResponder(Address address) {
+    return dial(
+        address,
+        (channel, timeout) ->
+            ServerProbe.responds(channel, timeout, delays)
+                .thenAccept(
+                    responds -> {
+                      if (!responds) {
+                        throw new ConnectException("no response to a health check");
+                      }
+                    }));
+  }
+
+  private CompletableFuture<Http2Connection> dial(Address address, FirstCall firstCall) {
     var dialed = new CompletableFuture<Http2Connection>();
     Connector connector =
         route -> {
-          CompletableFuture<Http2Connection> attempt = connect(address, route);
+          CompletableFuture<Http2Connection> attempt = connect(address, route, firstCall);
           dialed.whenComplete((channel, failure) -> attempt.cancel(true));
           return attempt;
         };
@@ -166,7 +189,8 @@ final class Dialer {
   }
 
   /** Opens one connection, and probes its server. Cancelling the future closes the connection. */
-  private CompletableFuture<Http2Connection> connect(Address address, Route route) {
+  private CompletableFuture<Http2Connection> connect(
+      Address address, Route route, FirstCall firstCall) {
     var connected = new CompletableFuture<Http2Connection>();
     Duration timeout = settings.connectTimeout();
     try {
@@ -184,7 +208,7 @@ final class Dialer {
               channel.close();
             }
           });
-      probe
+      firstCall
           .run(channel, timeout)
           .whenComplete(
               (done, failure) -> {

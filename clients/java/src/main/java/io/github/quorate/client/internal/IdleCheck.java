@@ -3,6 +3,8 @@ package io.github.quorate.client.internal;
 import com.google.protobuf.Message;
 import io.github.quorate.client.internal.http2.Http2Connection;
 import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -12,7 +14,10 @@ import org.slf4j.LoggerFactory;
  * <p>A NAT can forget an idle connection, or that of a frozen process, without telling either end.
  * With one address, the stall timeout would then take the whole time of a call. So if no byte
  * arrives within 1 s of the first call after 10 s, the client sends a health check. If none arrives
- * in another 2 s, the client closes the connection, and retries its calls on another one.
+ * in another 2 s, the connection is dropped, or its server is only paused.
+ *
+ * <p>Closing the connection to a paused server would fail calls for nothing. So the client closes
+ * it, and retries its calls, only if the same address responds on a throwaway connection.
  */
 final class IdleCheck {
   private static final Logger log = LoggerFactory.getLogger(IdleCheck.class);
@@ -20,11 +25,20 @@ final class IdleCheck {
   static final Duration IDLE_AFTER = Duration.ofSeconds(10);
 
   private static final Duration DELAY = Duration.ofSeconds(1);
-  private static final Duration TIMEOUT_MIN = Duration.ofSeconds(2);
+  private static final Duration TIMEOUT = Duration.ofSeconds(2);
+
+  /**
+   * A server that continues after a pause may serve the throwaway connection first. The idle one
+   * has this time to follow.
+   */
+  private static final Duration GRACE = Duration.ofMillis(250);
+
+  /** Interval at which the client checks whether it still needs the throwaway connection. */
+  private static final Duration POLL_INTERVAL = Duration.ofMillis(100);
 
   private final Http2Connection channel;
   private final Delays delays;
-  private final Duration timeout;
+  private final Supplier<CompletableFuture<Http2Connection>> dialThrowaway;
 
   /** False if the stall timeout detects a dropped connection just as soon. */
   private final boolean isUseful;
@@ -35,13 +49,15 @@ final class IdleCheck {
    */
   private volatile long lastCallAtMillis = System.currentTimeMillis();
 
-  IdleCheck(Http2Connection channel, Settings settings, Delays delays) {
+  IdleCheck(
+      Http2Connection channel,
+      Settings settings,
+      Delays delays,
+      Supplier<CompletableFuture<Http2Connection>> dialThrowaway) {
     this.channel = channel;
     this.delays = delays;
-    // The connect timeout is the time that the user allows for the first health check.
-    Duration allowed = settings.connectTimeout();
-    this.timeout = allowed.compareTo(TIMEOUT_MIN) > 0 ? allowed : TIMEOUT_MIN;
-    this.isUseful = settings.stallTimeout().minus(DELAY).compareTo(timeout) > 0;
+    this.dialThrowaway = dialThrowaway;
+    this.isUseful = settings.stallTimeout().minus(DELAY).compareTo(TIMEOUT) > 0;
   }
 
   /** Starts the check if the connection is idle. The check does not end with the call. */
@@ -62,23 +78,45 @@ final class IdleCheck {
     long receivedBytes = channel.receivedBytes();
     if (request.getSerializedSize() > PendingCalls.BATCH_BYTES_MAX) {
       // Later, the health check would be queued behind the request.
-      check(receivedBytes, DELAY.plus(timeout));
+      check(receivedBytes, DELAY.plus(TIMEOUT));
     } else {
-      ifSilentFor(DELAY, receivedBytes, () -> check(receivedBytes, timeout));
+      ifSilentFor(DELAY, receivedBytes, () -> check(receivedBytes, TIMEOUT));
     }
   }
 
   private void check(long receivedBytes, Duration patience) {
     // The result does not matter: the call only makes the other end send something.
     var unused = ServerProbe.responds(channel, patience, delays);
-    ifSilentFor(patience, receivedBytes, this::close);
+    ifSilentFor(patience, receivedBytes, () -> closeIfAddressResponds(receivedBytes));
+  }
+
+  private void closeIfAddressResponds(long receivedBytes) {
+    CompletableFuture<Http2Connection> dialed = dialThrowaway.get();
+    dialed.thenAccept(
+        throwaway -> {
+          throwaway.close();
+          ifSilentFor(GRACE, receivedBytes, this::close);
+        });
+    cancelUnlessSilent(dialed, receivedBytes);
+  }
+
+  private void cancelUnlessSilent(CompletableFuture<?> dialed, long receivedBytes) {
+    if (isSilent(receivedBytes)) {
+      delays.runUnlessDone(dialed, POLL_INTERVAL, () -> cancelUnlessSilent(dialed, receivedBytes));
+    } else {
+      dialed.cancel(true);
+    }
+  }
+
+  private boolean isSilent(long receivedBytes) {
+    return channel.isOpen() && channel.receivedBytes() == receivedBytes;
   }
 
   private void ifSilentFor(Duration time, long receivedBytes, Runnable action) {
     delays.run(
         time,
         () -> {
-          if (channel.receivedBytes() == receivedBytes) {
+          if (isSilent(receivedBytes)) {
             action.run();
           }
         });

@@ -1,5 +1,6 @@
 package io.github.quorate.client.internal;
 
+import io.github.quorate.client.Failure;
 import io.github.quorate.client.QuorateException;
 import io.github.quorate.client.Reason;
 import io.github.quorate.client.internal.proto.CommonProto.SessionCredential;
@@ -16,12 +17,15 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /** A stream of keep-alives for one session, and their replies. */
-final class KeepAliveStream implements StreamObserver<KeepAliveResponse>, AutoCloseable {
+final class KeepAliveStream
+    implements StreamObserver<KeepAliveResponse>, ResumableStream, AutoCloseable {
   /** A reply, or the failure that ended the stream. */
   private record Item(@Nullable KeepAliveResponse reply, @Nullable QuorateException failure) {}
 
   private final BlockingQueue<Item> items = new LinkedBlockingQueue<>();
   private final ClientCallStreamObserver<KeepAliveRequest> requests;
+  private volatile int serverId;
+  private volatile boolean isAbandoned;
 
   KeepAliveStream(Channel channel) {
     this.requests =
@@ -51,7 +55,23 @@ final class KeepAliveStream implements StreamObserver<KeepAliveResponse>, AutoCl
   }
 
   @Override
+  public int serverId() {
+    return serverId;
+  }
+
+  @Override
+  public void abandon(Failure failure) {
+    isAbandoned = true;
+    items.add(new Item(null, QuorateException.of(failure)));
+  }
+
+  boolean isAbandoned() {
+    return isAbandoned;
+  }
+
+  @Override
   public void onNext(KeepAliveResponse reply) {
+    serverId = reply.getHeader().getServerId();
     items.add(new Item(reply, null));
   }
 

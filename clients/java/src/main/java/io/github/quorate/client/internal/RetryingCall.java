@@ -172,6 +172,9 @@ final class RetryingCall<Q extends Message, R, T> extends CompletableFuture<T> {
           AttemptFailure failure = failed.failure();
           if (failed.blamesServer()) {
             connections.onFailure(connection, failure.reason(), attempt.hasStalled());
+            if (givesUpServer(failure.reason(), attempt)) {
+              connection.endStreamsOf(attempt.serverId());
+            }
           }
           isSent |= attempt.isSent();
           isInDoubt = wasInDoubt || (isWrite() && failure.leavesWriteInDoubt());
@@ -185,6 +188,14 @@ final class RetryingCall<Q extends Message, R, T> extends CompletableFuture<T> {
           }
         });
     connection.send(attempt, ChannelKind.of(rpc, options));
+  }
+
+  private static boolean givesUpServer(Reason reason, Attempt<?, ?> attempt) {
+    return switch (reason) {
+      case UNAVAILABLE -> true;
+      case CONNECTION_LOST, TIMEOUT, DEADLINE_EXCEEDED -> attempt.hasStalled();
+      default -> false;
+    };
   }
 
   private void onReply(List<R> responses, boolean wasInDoubt) {

@@ -1,6 +1,9 @@
 package io.github.quorate.client.internal;
 
 import java.time.Duration;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
 
 /**
  * What the replies on a connection show about its servers.
@@ -10,6 +13,7 @@ import java.time.Duration;
  * again, so one of them would meet the faulty server each time.
  */
 final class ServersBehind {
+  private final Set<ResumableStream> resumable = new HashSet<>();
   private int firstId;
   private boolean isBalanced;
   private boolean hasServed;
@@ -30,6 +34,25 @@ final class ServersBehind {
       hasServed = true;
       servedAt = System.nanoTime();
     }
+  }
+
+  /** Adds a stream. It has to be removed at its end. */
+  synchronized void add(ResumableStream stream) {
+    resumable.add(stream);
+  }
+
+  synchronized void remove(ResumableStream stream) {
+    resumable.remove(stream);
+  }
+
+  /** Removes and returns the streams of a server, if the connection is balanced. 0 is no server. */
+  synchronized List<ResumableStream> takeStreamsOf(int id) {
+    if (!isBalanced || id == 0) {
+      return List.of();
+    }
+    List<ResumableStream> taken = resumable.stream().filter(each -> each.serverId() == id).toList();
+    taken.forEach(resumable::remove);
+    return taken;
   }
 
   synchronized boolean isBalanced() {

@@ -136,9 +136,14 @@ public final class SessionKeeper implements AutoCloseable {
   private void keepAlive(Connection connection) throws InterruptedException {
     Credentials credentials = transport.settings().credentials();
     token = credentials.token();
-    try (var stream = new KeepAliveStream(credentials.authorize(connection, token))) {
+    var stream = new KeepAliveStream(credentials.authorize(connection, token));
+    connection.servers().add(stream);
+    try (stream) {
       exchange(connection, stream);
     } catch (QuorateException e) {
+      if (stream.isAbandoned()) {
+        throw e;
+      }
       if (e.reason() == Reason.UNAVAILABLE) {
         // The server has already waited for a leader, and the session has no time to wait again.
         connections.leaveServer(connection, interval());
@@ -146,7 +151,12 @@ public final class SessionKeeper implements AutoCloseable {
         boolean hasStalled = e.reason() != Reason.CONNECTION_LOST;
         connections.onFailure(connection, e.reason(), hasStalled, interval());
       }
+      if (e.reason() == Reason.UNAVAILABLE || e.reason() == Reason.TIMEOUT) {
+        connection.endStreamsOf(stream.serverId());
+      }
       throw e;
+    } finally {
+      connection.servers().remove(stream);
     }
   }
 

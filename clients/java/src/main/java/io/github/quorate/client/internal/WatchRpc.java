@@ -14,7 +14,8 @@ import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /** One RPC of a {@link WatchStream}. Reads the server's messages one by one. */
-final class WatchRpc implements ClientResponseObserver<WatchRequest, WatchResponse> {
+final class WatchRpc
+    implements ClientResponseObserver<WatchRequest, WatchResponse>, ResumableStream {
   /** Default interval at which servers send progress if there are no events. */
   private static final Duration PROGRESS_INTERVAL = Duration.ofSeconds(10);
 
@@ -28,6 +29,7 @@ final class WatchRpc implements ClientResponseObserver<WatchRequest, WatchRespon
   private @Nullable Token firstToken;
   private @Nullable Token token;
   private @Nullable ClientCallStreamObserver<WatchRequest> requests;
+  private volatile int serverId;
   private boolean hasReplied;
   private boolean isReading = true;
   private long readingSince = System.nanoTime();
@@ -49,6 +51,7 @@ final class WatchRpc implements ClientResponseObserver<WatchRequest, WatchRespon
   void start(WatchCreate create) {
     firstToken = credentials.token();
     token = firstToken;
+    connection.servers().add(this);
     WatchServiceGrpc.newStub(credentials.authorize(connection, token)).watch(this);
     send(WatchRequest.newBuilder().setCreate(create));
     checkSilence(transport.settings().stallTimeout());
@@ -84,7 +87,18 @@ final class WatchRpc implements ClientResponseObserver<WatchRequest, WatchRespon
     }
   }
 
+  @Override
+  public int serverId() {
+    return serverId;
+  }
+
+  @Override
+  public void abandon(Failure failure) {
+    watch.onAbandoned(this, failure);
+  }
+
   void close() {
+    connection.servers().remove(this);
     if (requests != null) {
       requests.cancel("the watch was closed, or continues on another stream", null);
     }
@@ -92,6 +106,7 @@ final class WatchRpc implements ClientResponseObserver<WatchRequest, WatchRespon
 
   @Override
   public void onNext(WatchResponse message) {
+    serverId = message.getHeader().getServerId();
     synchronized (this) {
       hasReplied = true;
       isReading = false;

@@ -320,10 +320,24 @@ public final class WatchStream implements AutoCloseable {
     } else if (mustLeaveServer) {
       connections.leaveServer(sender.connection(), transport.settings().stallTimeout());
     }
+    boolean isOfServer = !failure.equals(MAY_BE_OLD);
+    if (isOfServer
+        && (failure.reason() == Reason.TIMEOUT || failure.reason() == Reason.UNAVAILABLE)) {
+      sender.connection().endStreamsOf(sender.serverId());
+    }
     // A rejected token that has a successor is no refusal.
     reconnect(
         hasNewToken ? new Failure(Reason.CONNECTION_LOST, failure.message()) : failure,
         state.onBreak());
+  }
+
+  /** Continues on another RPC, because another stream has given up the server of this one. */
+  synchronized void onAbandoned(WatchRpc sender, Failure failure) {
+    if (isOn(sender)) {
+      backoff = Backoff.RETRY;
+      lastFailure = failure;
+      reconnect(failure, state.onBreak());
+    }
   }
 
   /** Passes the events to the listener, and continues on another RPC. */

@@ -1,6 +1,7 @@
 package io.github.quorate.client.internal;
 
 import static io.github.quorate.client.Waiting.LONG;
+import static io.github.quorate.client.Waiting.until;
 import static io.github.quorate.client.internal.TestCalls.create;
 import static io.github.quorate.client.internal.TestCalls.failure;
 import static org.junit.jupiter.api.Assertions.assertEquals;
@@ -12,7 +13,6 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.parallel.Execution;
 import org.junit.jupiter.api.parallel.ExecutionMode;
@@ -20,8 +20,8 @@ import org.junit.jupiter.api.parallel.ExecutionMode;
 /** The first call after a pause, with one address and a stall timeout that does not pass. */
 @Execution(ExecutionMode.CONCURRENT)
 class IdleConnectionIT {
-  /** Also the time for which the client waits for the reply to its health check. */
-  private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(4);
+  /** Longer than the check takes to give up a dropped connection. */
+  private static final Duration AFTER_CHECK = Duration.ofSeconds(6);
 
   private final FakeChannels channels = FakeChannels.automatic();
   private FakeServer server;
@@ -29,8 +29,7 @@ class IdleConnectionIT {
   private Transport transport;
   private Connection idle;
 
-  @BeforeEach
-  void callAndPause() throws Exception {
+  private void callAndPause(Duration connectTimeout) throws Exception {
     server = new FakeServer(List.of(), channels);
     proxy = new ThrottlingProxy(server.address().port());
     transport =
@@ -40,7 +39,7 @@ class IdleConnectionIT {
                 () -> null,
                 /* serverName= */ null,
                 new Credentials(null, null),
-                CONNECT_TIMEOUT,
+                connectTimeout,
                 LONG,
                 /* failFast= */ false,
                 Network.ofSystem(),
@@ -64,6 +63,7 @@ class IdleConnectionIT {
 
   @Test
   void droppedConnectionIsReplaced() throws Exception {
+    callAndPause(LONG);
     proxy.dropConnections();
     assertEquals(FakeChannels.PATH, create(transport).get());
     assertNotSame(idle, connection());
@@ -71,15 +71,54 @@ class IdleConnectionIT {
 
   @Test
   void checkOutlastsACallWithAShortDeadline() throws Exception {
+    callAndPause(LONG);
     proxy.dropConnections();
     failure(create(new Calls(transport).withTimeout(Duration.ofMillis(500))));
     assertEquals(FakeChannels.PATH, create(transport).get());
     assertNotSame(idle, connection());
   }
 
+  @Test
+  void serverThatPausesKeepsItsConnection() throws Exception {
+    callAndPause(Duration.ofSeconds(4));
+    proxy.isPaused = number -> true;
+    CompletableFuture<String> write = create(transport);
+    proxy.secondClosed.get();
+    proxy.isPaused = number -> false;
+    assertEquals(FakeChannels.PATH, write.get());
+    assertSame(idle, connection());
+    assertEquals(2, proxy.connections.get());
+  }
+
+  @Test
+  void throwawayConnectionEndsWhenAByteArrives() throws Exception {
+    CompletableFuture<String> write = awaitThrowawayConnection();
+    proxy.isPaused = number -> number == 2;
+    assertEquals(FakeChannels.PATH, write.get());
+    proxy.secondClosed.get();
+    assertSame(idle, connection());
+  }
+
+  @Test
+  void throwawayConnectionEndsWithTheClient() throws Exception {
+    var unused = awaitThrowawayConnection();
+    transport.close();
+    proxy.secondClosed.get();
+  }
+
+  /** Returns the write for which the client checks a paused server. */
+  private CompletableFuture<String> awaitThrowawayConnection() throws Exception {
+    callAndPause(LONG);
+    proxy.isPaused = number -> true;
+    CompletableFuture<String> write = create(transport);
+    until(() -> proxy.connections.get() == 2);
+    return write;
+  }
+
   /** The upload takes 7 s, and the server opens its window only for the whole request. */
   @Test
   void slowUploadKeepsItsConnection() throws Exception {
+    callAndPause(LONG);
     assertEquals(FakeChannels.PATH, create(new Calls(transport), 700_000).get());
     assertSame(idle, connection());
   }
@@ -87,18 +126,20 @@ class IdleConnectionIT {
   /** The window updates for an earlier upload can be further apart than the check waits. */
   @Test
   void connectionWithASlowTransferIsNotIdle() throws Exception {
+    callAndPause(LONG);
     proxy.dropConnections();
     SlowTransfers.move(idle.channel());
-    failure(create(new Calls(transport).withTimeout(CONNECT_TIMEOUT.plusSeconds(2))));
+    failure(create(new Calls(transport).withTimeout(AFTER_CHECK)));
     assertSame(idle, connection());
   }
 
   @Test
   void slowServerKeepsItsConnection() throws Exception {
+    callAndPause(LONG);
     var reply = new CompletableFuture<Runnable>();
     channels.onOperation = (stream, operation) -> reply.complete(() -> stream.succeed(operation));
     CompletableFuture<String> write = create(transport);
-    Thread.sleep(CONNECT_TIMEOUT.plusSeconds(2).toMillis());
+    Thread.sleep(AFTER_CHECK.toMillis());
     assertSame(idle, connection());
     reply.get().run();
     assertEquals(FakeChannels.PATH, write.get());

@@ -11,6 +11,8 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.BooleanSupplier;
+import java.util.function.IntPredicate;
 import java.util.function.LongConsumer;
 
 /** A link of at most 100 kB/s in each direction. Its sockets buffer what has not passed yet. */
@@ -31,6 +33,9 @@ final class ThrottlingProxy implements AutoCloseable {
 
   /** Completes when the client has closed its second connection. */
   final CompletableFuture<Void> secondClosed = new CompletableFuture<>();
+
+  /** Tells by its number, from 1, whether a connection holds back the bytes of the server. */
+  volatile IntPredicate isPaused = number -> false;
 
   /** For each connection, the bytes from the server that may still pass. */
   private final List<AtomicLong> allowances = new CopyOnWriteArrayList<>();
@@ -64,14 +69,15 @@ final class ThrottlingProxy implements AutoCloseable {
       threads.submit(
           () -> {
             try {
-              return pass(client, server, new AtomicLong(Long.MAX_VALUE), total -> {});
+              return pass(client, server, new AtomicLong(Long.MAX_VALUE), () -> false, total -> {});
             } finally {
               if (number == 2) {
                 secondClosed.complete(null);
               }
             }
           });
-      threads.submit(() -> pass(server, client, allowed, this::onDownloaded));
+      threads.submit(
+          () -> pass(server, client, allowed, () -> isPaused.test(number), this::onDownloaded));
     }
   }
 
@@ -81,7 +87,12 @@ final class ThrottlingProxy implements AutoCloseable {
     }
   }
 
-  private static Void pass(Socket from, Socket to, AtomicLong allowedBytes, LongConsumer onPassed)
+  private static Void pass(
+      Socket from,
+      Socket to,
+      AtomicLong allowedBytes,
+      BooleanSupplier isHeld,
+      LongConsumer onPassed)
       throws IOException, InterruptedException {
     to.setTcpNoDelay(true);
     var chunk = new byte[CHUNK_BYTES];
@@ -91,6 +102,9 @@ final class ThrottlingProxy implements AutoCloseable {
       if (length < 0) {
         to.close();
         return null;
+      }
+      while (isHeld.getAsBoolean()) {
+        Thread.sleep(PAUSE_MILLIS);
       }
       if (allowedBytes.addAndGet(-length) < 0) {
         return null;
