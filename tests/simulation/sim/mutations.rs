@@ -160,6 +160,7 @@ const RECOVERY_MUTATIONS: &[(&str, &str)] = &[
     ("recovery-forgets-ancestors", "a second recovery drops what the first one was recovered from"),
     ("recovery-needs-id", "old members without an incarnation id are not known as such"),
     ("roll-call-ignored", "a server that was frozen waits the whole time although all members have answered"),
+    ("silent-member-vouched-for", "a member vouches for one that may be serving behind a partition"),
     ("start-without-wait", "a server that starts votes before it has heard of the other members"),
     ("superseded-never-halts", "an old member keeps running although a quorum has the recovered data"),
 ];

@@ -55,6 +55,8 @@ pub(crate) struct Network {
     pub(crate) notified_at_us: BTreeMap<(Id, Id), u64>,
     /// Links that were reported to the first server as up, with the incarnation of the second server.
     pub(crate) links_up: BTreeMap<(Id, Id), u64>,
+    /// The links whose server was last told that the other host refuses them.
+    pub(crate) refused_links: BTreeSet<(Id, Id)>,
 }
 
 /// The largest message that passes a hole.

@@ -97,11 +97,21 @@ impl World {
             self.network.links_up.remove(&(from, to));
             self.push_peer_input(from, quorate_zab::Input::LinkDown(to.server_id()));
         }
+        self.check_refusal(from, to);
         if is_up && was_up != Some(incarnation) {
             self.network.links_up.insert((from, to), incarnation);
             let ms = 2 * self.distance_us(from, to) / 1000;
             self.push_peer_input(from, quorate_zab::Input::RoundTrip { peer: to.server_id(), ms });
             self.push_peer_input(from, quorate_zab::Input::LinkUp(to.server_id()));
+        }
+    }
+
+    fn check_refusal(&mut self, from: Id, to: Id) {
+        let is_refusing = !self.is_running(to) && self.network.passes_both_ways(from, to);
+        let refused = &mut self.network.refused_links;
+        let has_changed = if is_refusing { refused.insert((from, to)) } else { refused.remove(&(from, to)) };
+        if has_changed {
+            self.push_peer_input(from, quorate_zab::Input::Refusing { peer: to.server_id(), is_refusing });
         }
     }
 
@@ -326,6 +336,7 @@ impl World {
             self.break_endpoint(other_connection, within_us);
         }
         self.network.links_up.retain(|(from, _), _| *from != id);
+        self.network.refused_links.retain(|(from, _)| *from != id);
         self.network.remove_closed();
         self.check_links_of(id);
     }

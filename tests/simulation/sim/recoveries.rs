@@ -30,6 +30,8 @@ const SCENARIOS: &[fn(u64)] = &[
     old_members_were_frozen,
     old_members_were_frozen_twice,
     one_old_member_was_frozen,
+    frozen_member_returns_before_a_partition_heals,
+    frozen_member_returns_while_the_others_start,
     frozen_member_returns_with_the_recovered_one,
     pause_without_recovery,
     mistake_and_restarts,
@@ -161,9 +163,10 @@ impl Trial {
         self.world.advance_by(SETTLE_US);
         assert_eq!(self.world.count_of("leaders established"), leaders, "NoRollback: the old members have a leader");
         assert_eq!(self.world.count_of("recoveries overruled"), 0, "NoRollback: the recovered server has halted");
+        let states = self.world.states();
         for id in &self.old {
             let reason = self.world.status_of(*id).defers_to.map(|recovered| Id::of(recovered.server));
-            assert_eq!(reason, Some(self.recovered), "AlarmTruth: {id:?} does not say why it waits");
+            assert_eq!(reason, Some(self.recovered), "AlarmTruth: {id:?} does not say why it waits: {states:#?}");
         }
         self.expect_write(self.recovered);
     }
@@ -352,6 +355,41 @@ fn one_old_member_was_frozen(seed: u64) {
             trial.world.start(other);
         }
         trial.thaw_before_recovered_is_reached();
+    });
+    trial.choose();
+}
+
+/// The other old member has run throughout, but could not hear of the recovery.
+fn frozen_member_returns_before_a_partition_heals(seed: u64) {
+    let mut trial = Trial::new(seed, 3);
+    trial.world.crash(trial.recovered);
+    trial.world.advance_by(seed % 2 * ELECTION_MS * 1000);
+    trial.cut_off_from_recovered(&trial.old.clone());
+    trial.world.advance_by(SETTLE_US);
+    // A leader that returns takes its follower back without an election.
+    let follower = trial.old[usize::from(trial.world.leader() == Some(trial.old[0]))];
+    trial.freeze(&[follower], 3 * SETTLE_US);
+    trial.world.advance_by(SETTLE_US);
+    trial.recover_and_write();
+    trial.expect_deferral(Trial::thaw_before_recovered_is_reached);
+    trial.choose();
+}
+
+/// The other old member has just started, and finds the port of the recovered server closed, which is about to start.
+fn frozen_member_returns_while_the_others_start(seed: u64) {
+    let mut trial = Trial::new(seed, 3);
+    let leader = trial.world.leader();
+    trial.old.sort_by_key(|id| Some(*id) == leader);
+    let [frozen, other] = [trial.old[0], trial.old[1]];
+    trial.freeze(&[frozen], SETTLE_US);
+    trial.world.crash(other);
+    trial.world.crash(trial.recovered);
+    trial.world.run_recover(trial.recovered);
+    trial.expect_deferral(|trial| {
+        trial.world.advance_by(SETTLE_US - 300_000);
+        trial.world.start(other);
+        trial.pause_up_to(1_000_000);
+        trial.world.start(trial.recovered);
     });
     trial.choose();
 }

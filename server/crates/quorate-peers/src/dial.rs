@@ -51,6 +51,11 @@ pub(super) enum DialError {
 }
 
 impl DialError {
+    /// Whether the host answers that nothing listens at the address.
+    pub(super) fn is_refused_by_host(&self) -> bool {
+        matches!(self, DialError::Connect { source, .. } if source.kind() == io::ErrorKind::ConnectionRefused)
+    }
+
     /// Whether a server runs at the address, with settings that do not fit.
     fn is_mistake(&self) -> bool {
         matches!(

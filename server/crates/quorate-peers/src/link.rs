@@ -17,7 +17,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::call::{Call, CallError};
 use super::codec::{self, DecodeError, PiecesMut};
-use super::dial::{self, Dialed, Purpose};
+use super::dial::{self, DialError, Dialed, Purpose};
 use super::keepalive::Keepalive;
 use super::outbound::{Outbound, Phase};
 use super::shared::Shared;
@@ -77,6 +77,7 @@ pub(super) async fn maintain(shared: &Shared, peer: ServerId, link: &Link) {
     let route = shared.route(peer);
     let mut backoff = Duration::ZERO;
     let mut is_down_reported = false;
+    let mut was_refusing = None;
     loop {
         let (mut pause_began, found) = (Instant::now(), shared.names.found.notified());
         let dialed = tokio::select! {
@@ -84,6 +85,10 @@ pub(super) async fn maintain(shared: &Shared, peer: ServerId, link: &Link) {
             () = &mut stop => return,
             dialed = dial::dial(shared, peer, Purpose::Link) => dialed,
         };
+        let is_refusing = dialed.as_ref().is_err_and(DialError::is_refused_by_host);
+        if was_refusing.replace(is_refusing) != Some(is_refusing) {
+            shared.sink.push(Input::Refusing { peer, is_refusing });
+        }
         let is_short_lived = match dialed {
             Ok((mut call, Dialed { reply, connect, hello })) => {
                 let began = Instant::now();

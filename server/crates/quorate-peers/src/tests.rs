@@ -44,6 +44,8 @@ struct Recorder {
     inputs: Mutex<VecDeque<Input>>,
     /// Measurements, which can come at any time: each with the number of `inputs` at that time.
     measurements: Mutex<Vec<(usize, Input)>>,
+    /// The reports on whether a host refuses connections.
+    refusals: Mutex<Vec<(ServerId, bool)>>,
     received: Mutex<Vec<(ConnectionId, Received)>>,
     pushed: Notify,
 }
@@ -57,6 +59,7 @@ impl Sink for Recorder {
             Input::RoundTrip { .. } | Input::Announced { .. } | Input::Arriving(_) => {
                 self.measurements.lock().push((inputs.len(), input))
             }
+            Input::Refusing { peer, is_refusing } => self.refusals.lock().push((peer, is_refusing)),
             _ => inputs.push_back(input),
         }
         self.pushed.notify_one();

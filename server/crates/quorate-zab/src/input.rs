@@ -23,6 +23,8 @@ pub enum Input {
     LinkUp(ServerId),
     /// The link to a server is down, or cannot be opened.
     LinkDown(ServerId),
+    /// Whether the host of a server has refused the latest attempt to open its link. Reported when that changes.
+    Refusing { peer: ServerId, is_refusing: bool },
     /// The transport has measured the round trip to a server: before [`Input::LinkUp`], and then now and then.
     RoundTrip { peer: ServerId, ms: u64 },
     /// A server has announced its features in the hello of the link to it: before [`Input::LinkUp`].

@@ -7,7 +7,7 @@ use quorate_types::{Epoch, Features, Role, ServerId, Zxid};
 use crate::input::Origin;
 use crate::message::{ConnectionId, Notification, VotingStatus};
 use crate::provenance::Provenance;
-use crate::roll_call::Report;
+use crate::roll_call::RollCall;
 
 /// The content of [`crate::Message::FollowerInfo`], the first message of a connection.
 #[derive(Clone, Debug)]
@@ -29,6 +29,8 @@ struct Peer {
     is_up: bool,
     /// The transport has reported the link as up or down. Until then, its first attempt is under way.
     is_reported: bool,
+    /// Its host answers, but the server does not run there.
+    is_refusing: bool,
     notification: Option<Notification>,
     /// From the last notification, even if that is out of date otherwise.
     unreachable: Vec<ServerId>,
@@ -37,7 +39,7 @@ struct Peer {
     /// From the last notification or connection.
     provenance: Option<Provenance>,
     /// From the last notification, even that of a foreign server.
-    roll_call: Option<Report>,
+    roll_call: Option<RollCall>,
     /// The last notification has named a leader's epoch, and the link has not failed since. Unlike `notification`, this
     /// is also known of a foreign server.
     has_leader: bool,
@@ -65,6 +67,14 @@ impl Links {
         if !is_up {
             peer.has_leader = false;
         }
+    }
+
+    pub(crate) fn set_refusing(&mut self, peer: ServerId, is_refusing: bool) {
+        self.peers.entry(peer).or_default().is_refusing = is_refusing;
+    }
+
+    pub(crate) fn is_refusing(&self, peer: ServerId) -> bool {
+        self.peers.get(&peer).is_some_and(|peer| peer.is_refusing)
     }
 
     pub(crate) fn set_asked(&mut self, peer: ServerId, now_ms: u64) {
@@ -132,11 +142,11 @@ impl Links {
         self.peers.get(&peer)?.provenance.as_ref()
     }
 
-    pub(crate) fn set_roll_call(&mut self, peer: ServerId, report: Report) {
-        self.peers.entry(peer).or_default().roll_call = Some(report);
+    pub(crate) fn set_roll_call(&mut self, peer: ServerId, roll_call: RollCall) {
+        self.peers.entry(peer).or_default().roll_call = Some(roll_call);
     }
 
-    pub(crate) fn roll_call(&self, peer: ServerId) -> Option<&Report> {
+    pub(crate) fn roll_call(&self, peer: ServerId) -> Option<&RollCall> {
         self.peers.get(&peer)?.roll_call.as_ref()
     }
 

@@ -9,11 +9,11 @@
 //! pause, and the other servers echo it in theirs. A notification with that echo was sent after the pause.
 //!
 //! **The rule.** The server may vote as soon as each other member, observers included, has answered or is vouched for.
-//! A server that has answered *vouches* for the members to which our links are down, if it has been running for the
-//! whole wait itself and knows of no recovery. Otherwise the fixed wait applies, as it does beside older releases,
-//! which echo nothing.
+//! A server *vouches* for a member whose host refuses its connections, if it has been running for the whole wait itself
+//! and knows of no recovery. It does not vouch for a silent member, which may be serving behind a partition. Otherwise
+//! the fixed wait applies, as it does beside older releases, which echo nothing.
 //!
-//! **An example.** Server 3 is down, and server 2 stops for 4 s. When it continues, server 1 answers within a round
+//! **An example.** Server 3 is stopped, and server 2 pauses for 4 s. When it continues, server 1 answers within a round
 //! trip and vouches for server 3, so the two elect a leader at once. Had server 1 been frozen, too, neither could
 //! vouch, and both would wait 2 s for server 3.
 
@@ -21,36 +21,32 @@ use alloc::vec::Vec;
 use quorate_types::ServerId;
 
 use crate::local::Local;
-use crate::message::Notification;
 
-/// The part of a [`Notification`] that belongs to roll calls. Older releases send the default.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+/// The part of a [`crate::Notification`] that belongs to roll calls. Older releases send the default.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RollCall {
     /// The number of the sender's own roll call, while it has one.
     pub challenge: Option<u64>,
     /// The challenge in the last notification that the sender has from the receiver.
     pub echo: Option<u64>,
-    /// The sender has waited for the announcements of all its members, and none of them was recovered.
-    pub vouches: bool,
+    /// The members for which the sender vouches.
+    pub vouches_for: Vec<ServerId>,
 }
 
 impl Local {
     /// What this server tells another one.
     pub(crate) fn roll_call_for(&self, receiver: ServerId) -> RollCall {
-        let has_waited = self.now_ms >= self.started_ms + self.config.timing.start_wait_ms && !self.was_just_frozen();
         RollCall {
             challenge: self.challenge(),
-            echo: self.links.roll_call(receiver).and_then(|report| report.roll_call.challenge),
-            vouches: has_waited && !self.awaits_announcements() && !self.knows_of_recovery(),
+            echo: self.links.roll_call(receiver).and_then(|theirs| theirs.challenge),
+            vouches_for: self.vouches_for(),
         }
     }
 
-    /// Records a notification. Returns whether it has a new challenge, which this server has to answer.
-    pub(crate) fn record_roll_call(&mut self, from: ServerId, notification: &Notification) -> bool {
-        let Notification { roll_call, members, .. } = notification;
-        let earlier = self.links.roll_call(from).and_then(|report| report.roll_call.challenge);
-        let members = members.servers.keys().copied().collect();
-        self.links.set_roll_call(from, Report { roll_call: *roll_call, members });
+    /// Records a notification's roll call. Returns whether it has a new challenge, which this server has to answer.
+    pub(crate) fn record_roll_call(&mut self, from: ServerId, roll_call: &RollCall) -> bool {
+        let earlier = self.links.roll_call(from).and_then(|earlier| earlier.challenge);
+        self.links.set_roll_call(from, roll_call.clone());
         roll_call.challenge.is_some() && roll_call.challenge != earlier
     }
 
@@ -59,9 +55,17 @@ impl Local {
         let others = || self.reported_members.keys().copied().filter(|server| *server != self.me());
         let is_vouched_for = |absent: ServerId| {
             let mut answers = others().filter_map(|server| self.answer_of(server));
-            !self.links.is_up(absent) && answers.any(|it| it.roll_call.vouches && it.members.contains(&absent))
+            !self.links.is_up(absent) && answers.any(|answer| answer.vouches_for.contains(&absent))
         };
         others().all(|server| self.answer_of(server).is_some() || is_vouched_for(server))
+    }
+
+    fn vouches_for(&self) -> Vec<ServerId> {
+        let has_waited = self.now_ms >= self.started_ms + self.config.timing.start_wait_ms && !self.was_just_frozen();
+        if !has_waited || self.awaits_announcements() || self.knows_of_recovery() {
+            return Vec::new();
+        }
+        self.reported_members.keys().copied().filter(|server| self.links.is_refusing(*server)).collect()
     }
 
     /// The end of the wait after a pause serves as its number, because no two pauses have the same.
@@ -70,16 +74,8 @@ impl Local {
     }
 
     /// What a server has reported since this server's last pause.
-    fn answer_of(&self, server: ServerId) -> Option<&Report> {
+    fn answer_of(&self, server: ServerId) -> Option<&RollCall> {
         let challenge = self.challenge()?;
-        self.links.roll_call(server).filter(|report| report.roll_call.echo == Some(challenge))
+        self.links.roll_call(server).filter(|answer| answer.echo == Some(challenge))
     }
-}
-
-/// What the last notification of a server has said about roll calls.
-#[derive(Clone, Debug)]
-pub(crate) struct Report {
-    roll_call: RollCall,
-    /// The members that the server knows, and can vouch for.
-    members: Vec<ServerId>,
 }

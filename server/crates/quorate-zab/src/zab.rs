@@ -218,10 +218,14 @@ impl Zab {
                 self.local.support.linked.remove(&peer);
                 self.on_link_change(peer, false, out)
             }
+            Input::Refusing { peer, is_refusing } => {
+                self.local.links.set_refusing(peer, is_refusing);
+                None
+            }
             Input::Notified { from, notification } => {
                 self.local.links.set_provenance(from, &notification.provenance);
                 self.local.links.set_has_leader(from, notification.epoch.is_some());
-                if self.local.record_roll_call(from, &notification) {
+                if self.local.record_roll_call(from, &notification.roll_call) {
                     self.send_roll_call(from, out);
                 }
                 match self.local.is_foreign(&notification.provenance) {

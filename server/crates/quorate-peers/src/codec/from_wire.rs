@@ -113,7 +113,11 @@ pub(crate) fn notification(wire: v1::Notification) -> Result<Notification, Decod
         provenance: provenance(wire.founding_id, wire.provenance),
         may_vote: wire.may_vote,
         unreachable: wire.unreachable_ids.into_iter().filter_map(super::server_id).collect(),
-        roll_call: RollCall { challenge: wire.challenge, echo: wire.echo, vouches: wire.vouches },
+        roll_call: RollCall {
+            challenge: wire.challenge,
+            echo: wire.echo,
+            vouches_for: wire.vouched_ids.into_iter().filter_map(super::server_id).collect(),
+        },
     })
 }
 

@@ -148,8 +148,8 @@ fn any_notification() -> impl Strategy<Value = Notification> {
     let members =
         (zxid(), btree_map(server(), member, 0..8)).prop_map(|(version, servers)| Members { version, servers });
     let flags = (any::<bool>(), any::<bool>(), any::<Option<bool>>(), vec(server(), 0..4), provenance());
-    let roll_call = any::<(Option<u64>, Option<u64>, bool)>();
-    let roll_call = roll_call.prop_map(|(challenge, echo, vouches)| RollCall { challenge, echo, vouches });
+    let roll_call = (any::<Option<u64>>(), any::<Option<u64>>(), vec(server(), 0..4));
+    let roll_call = roll_call.prop_map(|(challenge, echo, vouches_for)| RollCall { challenge, echo, vouches_for });
     (role, any::<u64>(), option::of(vote), option::of(epoch()), members, roll_call, flags).prop_map(
         |(role, round, vote, epoch, members, roll_call, (is_blank, is_answer, may_vote, unreachable, provenance))| {
             Notification {

@@ -247,7 +247,7 @@ pub(crate) fn wire_notification(notification: &Notification) -> v1::Notification
         unreachable_ids: unreachable.iter().map(|server| server.0.into()).collect(),
         challenge: roll_call.challenge,
         echo: roll_call.echo,
-        vouches: roll_call.vouches,
+        vouched_ids: roll_call.vouches_for.iter().map(|server| server.0.into()).collect(),
     }
 }
 

@@ -96,6 +96,7 @@ async fn missing_server_is_reported_down_once() {
     let unused = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
     first.carry_out([PeerOutput::MembersChanged(members(&[(2, unused.to_string())]))]);
     assert_eq!(first.sink.next().await, Input::LinkDown(ServerId(2)));
+    assert_eq!(*first.sink.refusals.lock(), [(ServerId(2), true)]);
     // Another server at that address does not change the report.
     let listener = TcpListener::bind(unused).await.unwrap();
     let other = TestServer::start_on(listener, 3, Setup::default());
@@ -104,6 +105,9 @@ async fn missing_server_is_reported_down_once() {
     // Server 2 is dialed again meanwhile.
     tokio::time::sleep(4 * limits::REDIAL_MIN).await;
     assert!(first.sink.inputs.lock().is_empty(), "server 2 was reported again");
+    while !first.sink.refusals.lock().contains(&(ServerId(2), false)) {
+        tokio::time::timeout(TIMEOUT, first.sink.pushed.notified()).await.expect("the end of the refusal is reported");
+    }
     drop(other);
 }
 
