@@ -13,7 +13,9 @@ use http_body::{Body, Frame, SizeHint};
 use quorate_client::Error;
 use quorate_net::connections::connection::Connection;
 use quorate_net::flow::Direction::Outbound;
-use quorate_net::flow::{Account, Backlog, CHUNK_BYTES, Reservation, TRANSFER_BYTES, Transfer, UNMETERED_BYTES};
+use quorate_net::flow::{
+    Account, Backlog, CHUNK_BYTES, Reservation, StreamKind, TRANSFER_BYTES, Transfer, UNMETERED_BYTES,
+};
 use quorate_net::memory::NoMemory;
 use tokio::task::coop;
 
@@ -81,6 +83,9 @@ impl ResponseBody {
             }
             connection.iter().filter(|_| !is_http2).for_each(Connection::abort);
         });
+        if source.is_some() {
+            account.hold_place(if is_download { StreamKind::Ordinary } else { StreamKind::Subscriber }, None);
+        }
         // The client has to take the head of the response first.
         let mut backlog = account.backlog(Outbound);
         let untracked_bytes = 1;

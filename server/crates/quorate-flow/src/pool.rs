@@ -78,18 +78,14 @@ impl<P> Pool<P> {
         self.has_refused = true;
     }
 
-    /// Closes the accounts of the readers that have been silent for the read timeout, if they are in the way of another
-    /// client. Returns their clients, which the caller has to disconnect.
-    pub fn evict_paused_readers(&mut self, is_in_the_way: impl Fn(&P) -> bool) -> Vec<(P, EvictionCause)> {
+    /// Among the readers that are in the way of another client, closes the account of the one that has been silent for
+    /// the longest time, if that is at least the read timeout. Returns its client, which the caller has to disconnect.
+    pub fn evict_paused_reader(&mut self, is_in_the_way: impl Fn(&P) -> bool) -> Option<P> {
         let detectors = &self.scans[Direction::Outbound as usize].detectors;
         let paused = detectors.iter().filter(|(_, it)| it.is_stalled() && it.silent_ms() >= self.read_timeout_ms);
-        let is_victim = |account: &AccountId| self.accounts.get(account).is_some_and(&is_in_the_way);
-        let victims: Vec<AccountId> = paused.map(|(account, _)| *account).filter(is_victim).collect();
-        let mut evicted = Vec::new();
-        for account in victims {
-            evicted.extend(self.close(account).map(|client| (client, EvictionCause::Stalled)));
-        }
-        evicted
+        let candidates = paused.filter(|(account, _)| self.accounts.get(account).is_some_and(&is_in_the_way));
+        let (&victim, _) = candidates.max_by_key(|(_, detector)| detector.silent_ms())?;
+        self.close(victim)
     }
 
     pub fn open(&mut self, client: P) -> AccountId {

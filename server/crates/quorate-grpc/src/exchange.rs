@@ -161,6 +161,7 @@ impl<H: StreamHandler> Exchange<H> {
             // Many callers share a Channel of this process's gateway, so it must neither wait for memory nor be closed.
             Link::Local => {}
         }
+        link.hold_place(permit.place());
         receiver.set_origin(&router.origin);
         Ok(Exchange {
             handler,
@@ -257,9 +258,13 @@ impl<H: StreamHandler> Exchange<H> {
                     {
                         return false;
                     }
+                    let place = self.permit.place();
                     if let Err(refused) = self.permit.use_for(self.handler.purpose(&message)) {
                         Flow::Break(Err(error::plain(&refused)))
                     } else {
+                        if self.permit.place() != place {
+                            self.link.hold_place(self.permit.place());
+                        }
                         self.handler.on_request(message, &self.published, &mut self.outgoing)
                     }
                 }

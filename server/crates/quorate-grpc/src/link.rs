@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use prost::Message;
 use quorate_net::connections::connection::Connection;
-use quorate_net::flow::{Account, Flow, UNMETERED_BYTES};
+use quorate_net::flow::{Account, Flow, StreamKind, UNMETERED_BYTES};
 use quorate_proto::rpc::{ResponseMessage, framing};
 use quorate_types::TenantName;
 
@@ -41,6 +41,15 @@ impl Link {
         match self {
             Link::Network(link) => Outbound::Network(link.encode(message)),
             Link::Local => Outbound::Local(message.into_variant()),
+        }
+    }
+
+    /// Lets the call be evicted if its reader pauses, and its tenant needs a place of this kind. The gateway of this
+    /// process does that for its own clients.
+    pub(super) fn hold_place(&mut self, kind: Option<StreamKind>) {
+        if let (Link::Network(link), Some(kind)) = (self, kind) {
+            let stream = stream_task::stream_of(&link.network.connection);
+            link.account().hold_place(kind, Some(stream));
         }
     }
 }

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::task::Context;
 
 use quorate_net::connections::connection::{Connection, Pinned};
-use quorate_net::flow::Flow;
+use quorate_net::flow::{Flow, StreamKind};
 use quorate_net::memory::{Category, Charge, PROCESS};
 use quorate_net::subscribers::{Subscriber, Subscribers};
-use quorate_runtime::inbox::tenant_traffic::{OpenStream, StreamKind, TenantTraffic};
+use quorate_runtime::inbox::tenant_traffic::{OpenStream, TenantTraffic};
 use quorate_types::{Code, Error};
 
 use crate::route::Router;
@@ -80,6 +80,11 @@ impl StreamPermit {
             Purpose::Subscription => self.become_subscriber()?,
         }
         Ok(())
+    }
+
+    /// The kind of place that the stream holds in the limit of its tenant, if it has one.
+    pub(super) fn place(&self) -> Option<StreamKind> {
+        self.tenant.as_ref().map(OpenStream::kind)
     }
 
     pub(super) fn traffic(&self) -> Option<&Arc<TenantTraffic>> {

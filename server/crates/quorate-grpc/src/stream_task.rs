@@ -4,8 +4,9 @@
 //! connection is closed, which gRPC reports as `UNAVAILABLE`. Programs do not retry after the reset of a stream, except
 //! after `REFUSED_STREAM`, which would claim that no write was processed.
 //!
-//! Only a stream that a gateway *relays* is reset alone, by dropping its task. That frees the chunks that HTTP/2 has
-//! queued only if the socket still takes bytes. Otherwise no stream is healthy, and the connection is closed.
+//! Two kinds of stream are reset alone, by dropping their task, because their connection can carry other clients: one
+//! that a gateway *relays*, and one that has to give up its place in the limit of its tenant. That frees the chunks that
+//! HTTP/2 has queued only if the socket still takes bytes. Otherwise no stream is healthy, and the connection is closed.
 
 use std::cell::RefCell;
 use std::future::poll_fn;
@@ -30,7 +31,6 @@ tokio::task_local! {
 struct Closer {
     connection: Connection,
     stream: Connection,
-    is_relayed: bool,
     closed: Pin<Box<WaitForCancellationFutureOwned>>,
     /// Each chunk has a reference.
     chunks: Arc<()>,
@@ -48,7 +48,7 @@ impl<F: Future<Output = ()> + Send + 'static> hyper::rt::Executor<F> for Executo
             let polled;
             (polled, closer) =
                 CLOSER.sync_scope(RefCell::new(closer.take()), || (call.as_mut().poll(cx), CLOSER.with(RefCell::take)));
-            if polled.is_ready() || is_last_turn && closer.as_ref().is_some_and(|closer| closer.is_relayed) {
+            if polled.is_ready() || is_last_turn && closer.as_ref().is_some_and(|closer| closer.stream.ends_alone()) {
                 closer.take().into_iter().for_each(Closer::finish);
                 return Poll::Ready(());
             }
@@ -67,7 +67,7 @@ impl Closer {
     fn new(connection: &Connection) -> Closer {
         let stream = Connection::new(connection.peer(), connection.token());
         let closed = Box::pin(stream.token().clone().cancelled_owned());
-        Closer { connection: connection.clone(), stream, is_relayed: false, closed, chunks: Arc::default() }
+        Closer { connection: connection.clone(), stream, closed, chunks: Arc::default() }
     }
 
     /// Looks after the chunks that outlive the task.
@@ -91,7 +91,8 @@ impl Closer {
 
 /// Notes that a gateway relays the present call, which has just begun. Returns false for HTTP/1, which has no streams.
 pub(super) fn relay(connection: &Connection) -> bool {
-    let relayed = Closer { is_relayed: true, ..Closer::new(connection) };
+    let relayed = Closer::new(connection);
+    relayed.stream.end_alone();
     CLOSER.try_with(|closer| closer.replace(Some(relayed))).is_ok()
 }
 

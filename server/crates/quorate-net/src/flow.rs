@@ -27,7 +27,7 @@ use quorate_sync::Mutex;
 pub use quorate_types::{SHARED_VALUE_BYTES, TenantName};
 
 use self::account::Peer;
-pub use self::account::{Account, Backlog};
+pub use self::account::{Account, Backlog, StreamKind};
 pub use self::report::{Client, Evictions, Report};
 pub use self::reservation::{PendingReservation, Reservation};
 pub use self::transfer::Transfer;
@@ -117,13 +117,15 @@ impl Flow {
         self.0.state.lock().pool.report_refusal();
     }
 
-    /// Disconnects the readers of a tenant that have been silent for the read timeout. Returns whether there were any.
+    /// Frees a place of a tenant by ending a stream whose reader has been silent for the read timeout. Returns whether
+    /// there was one.
     #[must_use]
-    pub fn evict_paused_readers_of(&self, tenant: &TenantName) -> bool {
-        let evicted = self.change(|state| state.pool.evict_paused_readers(|peer| peer.belongs_to(tenant)));
-        let has_evicted = !evicted.is_empty();
-        self.disconnect(evicted);
-        has_evicted
+    pub fn free_place(&self, tenant: &TenantName, kind: StreamKind) -> bool {
+        let holds_place = |peer: &Arc<Peer>| peer.holds_place(tenant, kind);
+        let Some(peer) = self.change(|state| state.pool.evict_paused_reader(holds_place)) else { return false };
+        peer.spare_other_streams();
+        self.disconnect(vec![(peer, EvictionCause::Stalled)]);
+        true
     }
 
     /// Sweeps the pool periodically, and disconnects the clients that it evicts. Never returns.

@@ -115,7 +115,7 @@ async fn paused_trees_give_their_places_to_a_lock_of_their_own_tenant() {
         try_join_all((0..count).map(|_| client.stream_tree("/data").with_data().send())).await.unwrap()
     };
     let mut of_bank = open_trees(&bank, 1).await;
-    let _abandoned = open_trees(&shop, 3).await;
+    let abandoned = open_trees(&shop, 3).await;
     let mut limits = TenantLimits::default();
     limits.streams = Some(3);
     connect(&token).update_tenant(shop.tenant).limits(limits).await.unwrap();
@@ -130,6 +130,9 @@ async fn paused_trees_give_their_places_to_a_lock_of_their_own_tenant() {
     };
     wait::until("a place for the lock", take_lock).await;
     assert_eq!(of_bank.remove(0).try_collect::<Vec<_>>().await.unwrap().len(), ZNODES + 1);
+    // The trees share a connection. Each of the contender's streams has taken the place of one.
+    let outcomes = join_all(abandoned.into_iter().map(|tree| tree.try_collect::<Vec<_>>())).await;
+    assert!(outcomes.iter().any(Result::is_ok), "all trees have ended");
 }
 
 #[tokio::test]

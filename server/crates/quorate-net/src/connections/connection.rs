@@ -29,6 +29,7 @@ struct State {
     retired: Notify,
     prober: Prober,
     is_spare: AtomicBool,
+    ends_alone: AtomicBool,
     pins: AtomicUsize,
 }
 
@@ -87,6 +88,15 @@ impl Connection {
     /// Closes the connection at once, with all its pending calls.
     pub fn abort(&self) {
         self.0.abort.cancel();
+    }
+
+    /// If this stands for one stream of an HTTP/2 connection, makes [`Connection::abort`] reset only that stream.
+    pub fn end_alone(&self) {
+        self.0.ends_alone.store(true, Ordering::Release);
+    }
+
+    pub fn ends_alone(&self) -> bool {
+        self.0.ends_alone.load(Ordering::Acquire)
     }
 
     /// Returns the token that [`Connection::abort`] cancels. The task of the connection then has to end.

@@ -7,9 +7,11 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::sync::{Arc, OnceLock};
 
 use quorate_flow::{AccountId, Direction, EvictionCause, ReservationRequest, Traffic};
+use quorate_sync::Mutex;
 use quorate_types::TenantName;
 
 use super::{Client, Flow};
+use crate::connections::connection::Connection;
 
 /// Clones refer to the same account. Each [`super::Reservation`] and each [`Backlog`] holds a clone, and the account is
 /// closed when the last clone is dropped.
@@ -27,9 +29,25 @@ struct Registration {
 pub(super) struct Peer {
     pub(super) address: Option<SocketAddr>,
     tenant: OnceLock<TenantName>,
+    place: Mutex<Option<Place>>,
     /// Indexed by [`Direction`].
     counters: [Counters; 2],
     pub(super) close: Box<dyn Fn(EvictionCause) + Send + Sync>,
+}
+
+/// Each kind has the limit `streams` of a tenant for itself, so that none takes the places of another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StreamKind {
+    Ordinary,
+    /// Its client can do without it.
+    Optional,
+    Subscriber,
+}
+
+/// See [`Account::hold_place`].
+struct Place {
+    kind: StreamKind,
+    stream: Option<Connection>,
 }
 
 /// The fields of [`Traffic`] as atomics, so that a connection can update them while another thread sweeps the pool.
@@ -55,8 +73,13 @@ impl Flow {
     /// has to free the account's memory without help from the client. It must not own the account, which would never
     /// end.
     pub fn open(&self, address: Option<SocketAddr>, close: impl Fn(EvictionCause) + Send + Sync + 'static) -> Account {
-        let peer =
-            Arc::new(Peer { address, tenant: OnceLock::new(), counters: Default::default(), close: Box::new(close) });
+        let peer = Arc::new(Peer {
+            address,
+            tenant: OnceLock::new(),
+            place: Mutex::default(),
+            counters: Default::default(),
+            close: Box::new(close),
+        });
         let id = self.change(|state| state.pool.open(Arc::clone(&peer)));
         Account(Arc::new(Registration { flow: self.clone(), id, peer }))
     }
@@ -66,6 +89,12 @@ impl Account {
     /// Makes all later reservations of this account count for `tenant`. Only the first call has an effect.
     pub fn enter_tenant(&self, tenant: &TenantName) {
         self.0.peer.tenant.get_or_init(|| tenant.clone());
+    }
+
+    /// Says that closing this account frees one of its tenant's places of this kind. `stream` is what the account
+    /// aborts then, if that can share its connection.
+    pub fn hold_place(&self, kind: StreamKind, stream: Option<Connection>) {
+        *self.0.peer.place.lock() = Some(Place { kind, stream });
     }
 
     /// Says whether the client is a gateway that reads in bursts, and may therefore pause without counting as stalled.
@@ -114,8 +143,15 @@ impl Peer {
         }
     }
 
-    pub(super) fn belongs_to(&self, tenant: &TenantName) -> bool {
-        self.tenant.get() == Some(tenant)
+    pub(super) fn holds_place(&self, tenant: &TenantName, kind: StreamKind) -> bool {
+        self.tenant.get() == Some(tenant) && self.place.lock().as_ref().is_some_and(|place| place.kind == kind)
+    }
+
+    /// A proxy can put the streams of other tenants on the same connection.
+    pub(super) fn spare_other_streams(&self) {
+        if let Some(Place { stream: Some(stream), .. }) = &*self.place.lock() {
+            stream.end_alone();
+        }
     }
 
     pub(super) fn client(&self) -> Client {

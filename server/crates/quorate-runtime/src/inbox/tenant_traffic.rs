@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use foldhash::fast::FixedState;
-use quorate_net::flow::Flow;
+use quorate_net::flow::{Flow, StreamKind};
 use quorate_sync::{Mutex, MutexGuard, RwLock};
 use quorate_types::limits::TENANTS_MAX;
 use quorate_types::{Code, Error, HeapBytes, LocalOp, Op, TenantLimits, TenantName, Update, WatchOp};
@@ -17,7 +17,7 @@ use tokio::time::Instant;
 use super::token_bucket::TokenBucket;
 use crate::published::Registry;
 
-/// The time that evicted readers get to close their streams, before the client that needs a place tries again.
+/// The time that the stream of an evicted reader gets to close, before the client that needs a place tries again.
 const EVICTION_MS: u32 = 250;
 
 /// The cost of requests, which counts towards the maximum rates of a tenant.
@@ -140,8 +140,8 @@ impl TenantTraffic {
     /// Counts a stream or a connection as long as the returned value exists.
     ///
     /// # Errors
-    /// [`Code::QuotaExceeded`] if the tenant has too many. If some of them have readers that have paused for the read
-    /// timeout, these are evicted, and the error is [`Code::Throttled`], so that the client tries again.
+    /// [`Code::QuotaExceeded`] if the tenant has too many. If the reader of one has paused for the read timeout, that
+    /// one is evicted, and the error is [`Code::Throttled`], so that the client tries again.
     pub fn open_stream(self: &Arc<Self>) -> Result<OpenStream, Error> {
         self.open_stream_of(StreamKind::Ordinary)
     }
@@ -159,8 +159,8 @@ impl TenantTraffic {
     fn refuse_stream(&self, kind: StreamKind, max: u64) -> Error {
         let limit =
             format!("the limit `streams` of your tenant allows {max} open streams and connections at each server");
-        if kind != StreamKind::Optional && self.flow.evict_paused_readers_of(&self.tenant) {
-            let detail = format!("{limit}; those that nobody reads are being closed, so retry in {EVICTION_MS} ms");
+        if kind != StreamKind::Optional && self.flow.free_place(&self.tenant, kind) {
+            let detail = format!("{limit}; one that nobody reads is being closed, so retry in {EVICTION_MS} ms");
             return Error::new(Code::Throttled, detail).with_retry_after_ms(EVICTION_MS);
         }
         Error::new(Code::QuotaExceeded, format!("{limit}; close some first, or use another server"))
@@ -246,15 +246,6 @@ impl TenantTraffic {
     }
 }
 
-/// Each kind has the limit `streams` for itself, so that none takes the places of another.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StreamKind {
-    Ordinary,
-    /// Its client can do without it.
-    Optional,
-    Subscriber,
-}
-
 /// An open stream or connection of a tenant.
 #[derive(Debug)]
 pub struct OpenStream {
@@ -265,6 +256,10 @@ pub struct OpenStream {
 impl OpenStream {
     pub fn traffic(&self) -> &Arc<TenantTraffic> {
         &self.traffic
+    }
+
+    pub fn kind(&self) -> StreamKind {
+        self.kind
     }
 
     /// Counts this stream among those of another kind.
