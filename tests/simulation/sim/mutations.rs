@@ -144,7 +144,7 @@ const BAD_SERVER_MUTATIONS: &[(&str, &str)] = &[
 
 /// Errors that the runs with a recovery find.
 const RECOVERY_MUTATIONS: &[(&str, &str)] = &[
-    ("anyone-vouches", "a member that was frozen itself, or has just started, vouches for an absent one"),
+    ("anyone-vouches", "a member that was frozen itself vouches for an absent one"),
     ("deferral-ends-with-link", "old members elect a leader while the recovered server restarts"),
     ("earlier-echo-counts", "the answer to the roll call of an earlier pause counts"),
     ("election-is-outage", "a majority that is electing its next leader defers to a recovery"),

@@ -108,11 +108,21 @@ impl World {
 
     fn check_refusal(&mut self, from: Id, to: Id) {
         let is_refusing = !self.is_running(to) && self.network.passes_both_ways(from, to);
-        let refused = &mut self.network.refused_links;
-        let has_changed = if is_refusing { refused.insert((from, to)) } else { refused.remove(&(from, to)) };
-        if has_changed {
-            self.push_peer_input(from, quorate_zab::Input::Refusing { peer: to.server_id(), is_refusing });
+        if is_refusing == self.network.refused_links.contains(&(from, to)) {
+            return;
         }
+        // A paused process does not dial, and its next attempt takes time.
+        let pause_us = self.servers[from.0].paused_until_us.saturating_sub(self.now_us);
+        if pause_us > 0 {
+            self.schedule(pause_us + LINK_PING_US, None, Event::CheckLink { from, to });
+            return;
+        }
+        if is_refusing {
+            self.network.refused_links.insert((from, to));
+        } else {
+            self.network.refused_links.remove(&(from, to));
+        }
+        self.push_peer_input(from, quorate_zab::Input::Refusing { peer: to.server_id(), is_refusing });
     }
 
     fn keeps_link(&self, from: Id, to: Id) -> bool {

@@ -29,6 +29,7 @@ const SCENARIOS: &[fn(u64)] = &[
     old_members_were_cut_off,
     old_members_were_frozen,
     old_members_were_frozen_twice,
+    old_members_were_frozen_in_turn,
     one_old_member_was_frozen,
     frozen_member_returns_before_a_partition_heals,
     frozen_member_returns_while_the_others_start,
@@ -91,6 +92,13 @@ impl Trial {
             assert!(self.world.now_us < until_us, "Progress: {id:?} accepts no write: {:#?}", self.world.states());
             self.world.advance_by(100_000);
         }
+    }
+
+    /// Returns the old members of an ensemble of three.
+    fn old_with_leader_last(&self) -> [Id; 2] {
+        let mut old = [self.old[0], self.old[1]];
+        old.sort_by_key(|id| self.world.leader() == Some(*id));
+        old
     }
 
     fn pause_up_to(&mut self, us: u64) {
@@ -335,6 +343,21 @@ fn old_members_were_frozen_twice(seed: u64) {
     trial.choose();
 }
 
+/// Both old members have found the port of the third server closed, before they were frozen and it was recovered.
+fn old_members_were_frozen_in_turn(seed: u64) {
+    let mut trial = Trial::new(seed, 3);
+    trial.world.crash(trial.recovered);
+    trial.world.advance_by(SETTLE_US);
+    let [follower, leader] = trial.old_with_leader_last();
+    trial.freeze(&[follower], 3 * SETTLE_US);
+    trial.world.advance_by(SETTLE_US);
+    trial.freeze(&[leader], 2 * SETTLE_US);
+    trial.cut_off_from_recovered(&[follower, leader]);
+    trial.recover_and_write();
+    trial.expect_deferral(Trial::thaw_before_recovered_is_reached);
+    trial.choose();
+}
+
 /// The other old member has run throughout, or starts just before the pause ends.
 fn one_old_member_was_frozen(seed: u64) {
     let mut trial = Trial::new(seed, 3);
@@ -367,7 +390,7 @@ fn frozen_member_returns_before_a_partition_heals(seed: u64) {
     trial.cut_off_from_recovered(&trial.old.clone());
     trial.world.advance_by(SETTLE_US);
     // A leader that returns takes its follower back without an election.
-    let follower = trial.old[usize::from(trial.world.leader() == Some(trial.old[0]))];
+    let [follower, _] = trial.old_with_leader_last();
     trial.freeze(&[follower], 3 * SETTLE_US);
     trial.world.advance_by(SETTLE_US);
     trial.recover_and_write();
@@ -378,9 +401,7 @@ fn frozen_member_returns_before_a_partition_heals(seed: u64) {
 /// The other old member has just started, and finds the port of the recovered server closed, which is about to start.
 fn frozen_member_returns_while_the_others_start(seed: u64) {
     let mut trial = Trial::new(seed, 3);
-    let leader = trial.world.leader();
-    trial.old.sort_by_key(|id| Some(*id) == leader);
-    let [frozen, other] = [trial.old[0], trial.old[1]];
+    let [frozen, other] = trial.old_with_leader_last();
     trial.freeze(&[frozen], SETTLE_US);
     trial.world.crash(other);
     trial.world.crash(trial.recovered);
