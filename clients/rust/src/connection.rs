@@ -30,7 +30,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use futures_util::future::AbortHandle;
 use quorate_proto::rpc::transport::{HealthCheck, Outcome, Transport};
 use quorate_proto::v1;
 use quorate_sync::Mutex;
@@ -41,6 +40,7 @@ use tonic::transport::Channel;
 
 use self::authorized_transport::AuthorizedTransport;
 use self::dialer::Dialed;
+use self::idle_check::IdleCheck;
 use self::network_transport::NetworkTransport;
 use self::receive_limiter::ReceiveLimiter;
 use self::response_check::ResponseCheck;
@@ -48,7 +48,6 @@ use self::transfer_progress::{HISTORY_MAX, TransferProgress};
 use crate::core::backoff::Backoff;
 use crate::core::observed_state::ObservedState;
 use crate::credentials::Credentials;
-use crate::session::clock;
 use crate::{Error, Header, Reason, Role, Timeline};
 
 pub(crate) use self::address::is_exposed;
@@ -80,10 +79,8 @@ pub(crate) struct Connection {
     /// The HTTP/2 connection below `transport`; `None` for a server in this process.
     pub(crate) grpc_channel: Option<Channel>,
     pub(crate) transfers: TransferProgress,
-    /// Breaks the connection when it is aborted; `None` for a server in this process.
-    breaker: Option<AbortHandle>,
-    /// By the [clock of sessions](clock). Their keep-alives do not count.
-    last_call_at: Mutex<Instant>,
+    /// `None` for a server in this process.
+    idle_check: Option<IdleCheck>,
     /// Whether a narrow window would slow a stream down.
     is_distant: bool,
     receive_limiter: Option<Arc<dyn ReceiveLimiter>>,
@@ -94,6 +91,8 @@ pub(crate) struct Connection {
     servers: Mutex<Servers>,
     /// Set when the client stops using the connection. Streams on it then end.
     retired: watch::Sender<bool>,
+    /// Set when the reason is that the server has stopped replying.
+    abandoned: watch::Sender<bool>,
     response_check: ResponseCheck,
     /// Set when a proxy has not passed a Channel on.
     needs_unary_calls: AtomicBool,
@@ -133,21 +132,21 @@ impl Connection {
             transport,
             grpc_channel: None,
             transfers: TransferProgress::default(),
-            breaker: None,
-            last_call_at: Mutex::new(clock::now()),
+            idle_check: None,
             is_distant: false,
             receive_limiter: None,
             address_index,
             exposed_address: None,
             servers: Mutex::default(),
             retired: watch::Sender::new(false),
+            abandoned: watch::Sender::new(false),
             response_check: ResponseCheck::default(),
             needs_unary_calls: AtomicBool::new(false),
             has_opened_channel: AtomicBool::new(false),
         }
     }
 
-    fn over_network(dialed: Dialed, address_index: usize, dialer: &Dialer) -> Connection {
+    fn over_network(dialed: Dialed, address_index: usize, dialer: &Arc<Dialer>) -> Connection {
         let response_check = ResponseCheck::default();
         let transport = NetworkTransport {
             channel: dialed.channel.clone(),
@@ -157,7 +156,7 @@ impl Connection {
         Connection {
             grpc_channel: Some(dialed.channel),
             transfers: dialed.transfers,
-            breaker: Some(dialed.breaker),
+            idle_check: Some(IdleCheck::new(dialed.breaker, Arc::clone(dialer))),
             is_distant: dialer.record_round_trip(address_index, dialed.round_trip) >= DISTANT,
             receive_limiter: dialer.receive_limiter.clone(),
             exposed_address: dialer.exposed_address(address_index).map(str::to_owned),
@@ -283,6 +282,11 @@ impl Connection {
     pub(crate) async fn retired(&self) {
         // The sender exists as long as `self`, so only the value ends this wait.
         let _ = self.retired.subscribe().wait_for(|retired| *retired).await;
+    }
+
+    /// Returns when the connection is retired because its server has stopped replying.
+    pub(crate) async fn abandoned(&self) {
+        let _ = self.abandoned.subscribe().wait_for(|abandoned| *abandoned).await;
     }
 
     /// Returns whether the server replies soon that it accepts writes. `false` for a retired connection.
@@ -471,6 +475,13 @@ impl ConnectionManager {
             true => self.record_looking(connection),
             false => self.retire(connection),
         }
+    }
+
+    /// Retires a connection whose server has stopped replying. After any other retirement, such as a proxy's `GOAWAY`,
+    /// the calls in progress can still succeed.
+    pub(crate) fn abandon(&self, connection: &Arc<Connection>) {
+        self.retire(connection);
+        connection.abandoned.send_replace(true);
     }
 
     /// Stops using the connection. The next call dials the next address.

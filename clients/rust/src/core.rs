@@ -283,6 +283,8 @@ impl Core {
             if error.reason() == Reason::Unavailable {
                 // Usually the server has no leader. A gRPC status does not show its role.
                 connections.record_looking(connection);
+            } else if !error.is_foreign() && sent_at.elapsed() >= self.stall_timeout {
+                connections.abandon(connection);
             } else {
                 connections.retire_unless_proxy_works(connection, error);
             }

@@ -276,7 +276,7 @@ impl Client {
                 let outcome = tokio::select! {
                     biased;
                     outcome = replying => outcome,
-                    () = connection.retired(), if ends_with_connection => return Err(stall_error()),
+                    () = connection.abandoned(), if ends_with_connection => return Err(stall_error()),
                 };
                 match outcome {
                     Ok(Some(outcome)) => outcome.map_err(Error::from),

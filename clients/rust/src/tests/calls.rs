@@ -627,6 +627,22 @@ async fn unrepeatable_write_of_a_gateway_fails_when_its_server_is_left() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn unrepeatable_write_of_a_gateway_outlasts_a_retirement_without_a_stall() {
+    let fake = FakeEnsemble::default();
+    let gateway = fake.builder().independent_calls().build();
+    let session = gateway.open_raw(Duration::from_secs(30)).await.expect("opened");
+    fake.state.lock().faults.push_back(Fault::Slow(Duration::from_secs(5)));
+    let write = gateway.set("/a", "").session(session.credential).send();
+    // This is what happens when another call meets a proxy's `GOAWAY`.
+    let retire = async {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        let connections = gateway.core.call_connections();
+        connections.retire(&connections.current().expect("connected"));
+    };
+    tokio::join!(write, retire).0.expect("the old connection delivers the reply");
+}
+
+#[tokio::test(start_paused = true)]
 async fn unrepeatable_unary_write_of_another_client_waits_for_a_slow_server() {
     let fake = FakeEnsemble::default();
     let client = fake.builder().access(Access::Unary).idempotent_writes(false).build();

@@ -1,12 +1,14 @@
 //! A client with one address replaces an idle connection early, but only if it was dropped.
 
 use std::future::{pending, ready};
+use std::ops::Range;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::io::{copy_bidirectional, duplex};
+use tokio::io::{DuplexStream, copy_bidirectional, duplex};
 use tokio::sync::Notify;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
 use crate::fake::{FakeEnsemble, Fault};
 use crate::session::clock::SIMULATED_SUSPENSION;
@@ -47,8 +49,44 @@ async fn dropped_connection_is_replaced_after_three_seconds() {
         let began = Instant::now();
         timeout(Duration::from_millis(100), client.get("/a").into_future()).await.expect_err("a short call");
         client.set("/a", "").await.expect("a new connection");
-        assert!(began.elapsed() < Duration::from_millis(3_300), "{access:?}: {:?}", began.elapsed());
+        assert!(began.elapsed() < Duration::from_millis(3_550), "{access:?}: {:?}", began.elapsed());
+        assert_eq!(fake.state.lock().connections, 3, "{access:?}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn connection_survives_a_pause_of_the_server() {
+    // In the second case, the server serves the new connection first.
+    for (old_pause_ms, new_pause_ms) in [(4_000, 4_000), (4_200, 4_000)] {
+        let fake = FakeEnsemble::default();
+        let paused_at = Instant::now() + Duration::from_secs(70);
+        let server = fake.clone();
+        let connect = move |_: &str| {
+            let pause_ms = if server.state.lock().connections == 0 { old_pause_ms } else { new_pause_ms };
+            let pause = paused_at..paused_at + Duration::from_millis(pause_ms);
+            ready(server.connect(1).map(|far| with_pause(far, pause)))
+        };
+        let client = Client::builder().addresses(["server:1"]).idempotent_writes(false).connector(connect).build();
+        client.set("/a", "").await.expect("connected");
+        sleep_until(paused_at + Duration::from_millis(1)).await;
+        client.set("/a", "").await.expect("the first connection delivers the reply");
+        sleep(Duration::from_secs(5)).await;
+        let state = fake.state.lock();
+        assert_eq!((state.connections, state.open_connections), (2, 1), "{old_pause_ms}");
+    }
+}
+
+/// Passes no bytes during `pause`.
+fn with_pause(mut far: DuplexStream, pause: Range<Instant>) -> DuplexStream {
+    let (client, mut near) = duplex(64 * 1024);
+    tokio::spawn(async move {
+        let mut copying = pin!(copy_bidirectional(&mut near, &mut far));
+        if Instant::now() >= pause.start || timeout_at(pause.start, &mut copying).await.is_err() {
+            sleep_until(pause.end).await;
+            let _ = copying.await;
+        }
+    });
+    client
 }
 
 #[tokio::test(start_paused = true)]

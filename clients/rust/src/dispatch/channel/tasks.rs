@@ -130,6 +130,7 @@ pub(super) async fn run_stream_task(guard: StreamTaskGuard) {
         {
             match &end {
                 StreamEnd::Lost(error) => shared.connections.retire_unless_proxy_works(&connection, error),
+                StreamEnd::Stalled => shared.connections.abandon(&connection),
                 _ => shared.connections.retire(&connection),
             }
         }
