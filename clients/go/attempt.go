@@ -47,7 +47,10 @@ func (c *core) send(ctx *callContext, connection *connection, token string, call
 	link, startedAt := c.pool.calls, time.Now()
 	// The window updates for an earlier upload can be further apart than the check waits.
 	isIdle := link.recordCall(connection) >= idleAfter && !connection.transfers.hasMovedWithin(idleAfter)
-	if isIdle && c.stallTimeout > idleCheckTimeout {
+	if call.isWriteOfSession() {
+		connection.unrepeatable.Add(1)
+		defer connection.unrepeatable.Add(-1)
+	} else if isIdle && c.stallTimeout > idleCheckTimeout {
 		connection.closeIfDropped(c.closed, proto.Size(call.request))
 	}
 	call.requireObservedState(c.observed)
@@ -105,7 +108,9 @@ func (c *core) sendOnChannel(ctx *callContext, connection *connection, token str
 	if err != nil && c.pool.calls.isBalanced(connection) && (err.Reason == ErrUnavailable || pending.hasStalled()) {
 		// The next Channel can reach another server.
 		serverID := connection.channels.retire(pending)
-		c.pool.calls.endStreamsAt(connection, serverID)
+		if pending.reply == nil && pending.hasStalled() {
+			c.pool.calls.endStreamsAt(connection, serverID)
+		}
 	}
 	return pending.id != 0, err
 }

@@ -131,21 +131,35 @@ func TestWatchLeavesTheServerOfAStalledChannel(t *testing.T) {
 	})
 }
 
-// No server has served within the stall timeout, so a watch that failed by itself would take the connection with it.
-func TestWatchLeavesTheServerOfAnUnavailableChannelAndKeepsTheConnection(t *testing.T) {
-	var streams [3]atomic.Int32
-	server := balancedServer(func() *quoratepb.ChannelReply {
-		unavailable := &quoratepb.Error{Reason: quoratepb.ErrorReason_ERROR_REASON_UNAVAILABLE}
-		return &quoratepb.ChannelReply{Result: &quoratepb.ChannelReply_Error{Error: unavailable}}
-	})
-	server.watch = watchesAt(&streams, nil)
-	inMemory(t, server, Config{}, func(t *testing.T, client *Client, network *fakeNetwork) {
-		mustGet(t, client, "/a", Local)
-		startWatches(t, client, "/1", "/2")
-		time.Sleep(client.stallTimeout + time.Second)
-		mustGet(t, client, "/a")
-		expectOnlySecondHasMoved(t, &streams, network)
-	})
+// A healthy follower replies with these errors during an election. The proxy could move its watch to the faulty leader.
+func TestWatchStaysAtTheServerOfAChannelThatRepliesWithAnError(t *testing.T) {
+	late := 10*time.Second - deadlineSlack/2
+	for name, failure := range map[string]struct {
+		reason quoratepb.ErrorReason
+		after  time.Duration
+	}{
+		"unavailable":                      {quoratepb.ErrorReason_ERROR_REASON_UNAVAILABLE, 0},
+		"unavailable at the stall timeout": {quoratepb.ErrorReason_ERROR_REASON_UNAVAILABLE, late},
+		"deadline exceeded":                {quoratepb.ErrorReason_ERROR_REASON_DEADLINE_EXCEEDED, late},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var streams [3]atomic.Int32
+			server := balancedServer(func() *quoratepb.ChannelReply {
+				time.Sleep(failure.after)
+				result := &quoratepb.ChannelReply_Error{Error: &quoratepb.Error{Reason: failure.reason}}
+				return &quoratepb.ChannelReply{Result: result}
+			})
+			server.watch = watchesAt(&streams, nil)
+			inMemory(t, server, Config{}, func(t *testing.T, client *Client, network *fakeNetwork) {
+				openTestSession(t, client)
+				startWatches(t, client, "/1", "/2")
+				_, _ = client.Get(t.Context(), "/a")
+				time.Sleep(time.Second)
+				expectCount(t, "watches at server 2", &streams[2], 1)
+				expectCount(t, "sockets", &network.dialed, 1)
+			})
+		})
+	}
 }
 
 func TestWatchLeavesTheServerOfAStalledKeepAlive(t *testing.T) {
@@ -179,22 +193,31 @@ func (f *locksAtSecond) Observe(_ *quoratepb.ObserveRequest, stream quoratepb.Lo
 	return nil
 }
 
-func TestStreamsExceptTreesLeaveTheServerOfAnUnavailableWatch(t *testing.T) {
-	for reason, expected := range map[quoratepb.ErrorReason]int32{
-		quoratepb.ErrorReason_ERROR_REASON_UNAVAILABLE: 2,
-		quoratepb.ErrorReason_ERROR_REASON_THROTTLED:   1,
-	} {
-		t.Run(reason.String(), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { checkStreamsAfterCancellation(t, reason, expected) })
+func TestStreamsStayAtTheServerOfAnUnavailableWatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		checkStreamsAtSecond(t, 1, func(_ *Client, last chan<- items) {
+			last <- items{canceled(quoratepb.ErrorReason_ERROR_REASON_UNAVAILABLE, 0)}
 		})
-	}
+	})
 }
 
-func checkStreamsAfterCancellation(t *testing.T, reason quoratepb.ErrorReason, expected int32) {
+func TestStreamsExceptTreesLeaveTheServerOfAStalledTree(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		checkStreamsAtSecond(t, 2, func(client *Client, _ chan<- items) {
+			// The connection stays only if a server has served within the stall timeout.
+			time.AfterFunc(client.stallTimeout/2, func() { _, _ = client.Get(t.Context(), "/a") })
+			for range client.Tree(t.Context(), "/") {
+			}
+		})
+	})
+}
+
+// checkStreamsAtSecond counts how often each stream at server 2 was opened, after another stream has failed there.
+func checkStreamsAtSecond(t *testing.T, expected int32, fail func(client *Client, last chan<- items)) {
 	var streams [3]atomic.Int32
 	var trees atomic.Int32
 	last, locks := make(chan items), &locksAtSecond{}
-	server := &fakeServer{watch: watchesAt(&streams, last), locks: locks}
+	server := &fakeServer{get: echoPath, watch: watchesAt(&streams, last), locks: locks}
 	server.keepAlive = func() (*quoratepb.KeepAliveResponse, error) {
 		return &quoratepb.KeepAliveResponse{Header: headerOf(2), State: quoratepb.SessionState_SESSION_STATE_ALIVE}, nil
 	}
@@ -206,6 +229,7 @@ func checkStreamsAfterCancellation(t *testing.T, reason quoratepb.ErrorReason, e
 		return nil
 	}
 	client := connectTo(t, Config{}, server)
+	client.stallTimeout = 2 * time.Second
 	if _, err := client.OpenSession(t.Context(), time.Minute); err != nil {
 		t.Fatal(err)
 	}
@@ -215,10 +239,11 @@ func checkStreamsAfterCancellation(t *testing.T, reason quoratepb.ErrorReason, e
 	}()
 	go func() {
 		for range client.Tree(t.Context(), "/") {
+			<-t.Context().Done()
 		}
 	}()
 	startWatches(t, client, "/1", "/2", "/failing")
-	last <- items{canceled(reason, 0)}
+	fail(client, last)
 	time.Sleep(time.Second)
 	expectCount(t, "watches at server 1", &streams[1], 1)
 	expectCount(t, "watches at server 2", &streams[2], expected)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -21,6 +22,9 @@ type connection struct {
 	// route and tls are those of the socket, for the idle check. tls is nil without TLS.
 	route route
 	tls   *tls.Config
+	// unrepeatable counts the trees that have begun to arrive, and the writes of sessions that wait for their reply.
+	// They can fail if the connection breaks, so the idle check spares it.
+	unrepeatable atomic.Int32
 	// transfers postpones the waits for the server.
 	transfers *transferProgress
 	// inUse ends when the client leaves the server. Streams then continue on another connection.

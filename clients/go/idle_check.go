@@ -29,7 +29,8 @@ const (
 
 // closeIfDropped is called before a request is sent on an idle connection. It breaks the connection if nothing arrives
 // although the other end responds, so that its calls are retried on another one. Silence alone is not enough: a server
-// that has only paused would still answer these calls. The check ends with ctx.
+// that has only paused would still answer these calls. Behind a TCP balancer, the response may come from another
+// server, so the connection also stays while it carries what cannot be repeated. The check ends with ctx.
 func (c *connection) closeIfDropped(ctx context.Context, requestBytes int) {
 	silence, end := context.WithCancel(ctx)
 	if endEarlier := c.transfers.onNextRead.Swap(&end); endEarlier != nil {
@@ -47,7 +48,10 @@ func (c *connection) closeIfDropped(ctx context.Context, requestBytes int) {
 	}
 	go func() {
 		defer end()
-		if sleep(silence, idleCheckTimeout) == nil && c.respondsAnew(silence) && sleep(silence, idleCheckGrace) == nil {
+		if sleep(silence, idleCheckTimeout) != nil || !c.respondsAnew(silence) {
+			return
+		}
+		if sleep(silence, idleCheckGrace) == nil && c.unrepeatable.Load() == 0 {
 			c.socket.Close()
 		}
 	}()

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+
+	"github.com/quorate/quorate/clients/go/quoratepb"
 )
 
 func TestIdleConnectionIsReplacedOnlyIfItWasDropped(t *testing.T) {
@@ -112,6 +114,88 @@ func TestIdleConnectionSurvivesAPauseOfTheServer(t *testing.T) {
 			})
 		})
 	}
+}
+
+// behindBalancer runs a test whose first connection pauses for 5 s after idleAfter. Later ones reach another server.
+func behindBalancer(t *testing.T, test func(*testing.T, *Client)) {
+	server := largeValueServer(new(atomic.Int32))
+	server.tree = func(stream quoratepb.ZnodeService_StreamTreeServer) error {
+		stream.Send(&quoratepb.StreamTreeResponse{Header: header(1), Nodes: []*quoratepb.TreeNode{{Path: "/"}}})
+		select {
+		case <-time.After(idleAfter + time.Second):
+		case <-stream.Context().Done():
+		}
+		return nil
+	}
+	inMemory(t, server, Config{}, func(t *testing.T, client *Client, network *fakeNetwork) {
+		pausedAt := time.Now().Add(idleAfter)
+		client.pool.dialer.network.dial = func(ctx context.Context, kind, address string) (net.Conn, error) {
+			socket, err := network.dial(ctx, kind, address)
+			if network.dialed.Load() > 1 {
+				return socket, err
+			}
+			return pausingSocket{socket, pausedAt, pausedAt.Add(5 * time.Second)}, err
+		}
+		test(t, client)
+	})
+}
+
+func TestIdleCheckSparesAWriteOfASession(t *testing.T) {
+	for _, first := range []string{"write", "read"} {
+		t.Run(first+" first", func(t *testing.T) {
+			behindBalancer(t, func(t *testing.T, client *Client) {
+				session, err := client.OpenSession(t.Context(), time.Minute)
+				if err != nil {
+					t.Fatal(err)
+				}
+				used := client.Connection()
+				time.Sleep(idleAfter)
+				if first == "read" {
+					go client.Get(t.Context(), "/a")
+					time.Sleep(idleCheckTimeout + idleCheckGrace/2)
+				}
+				if _, err := session.Create(t.Context(), "/a", nil); err != nil {
+					t.Error(err)
+				}
+				if client.Connection() != used {
+					t.Error("the connection was closed")
+				}
+			})
+		})
+	}
+}
+
+func TestIdleCheckSparesATreeInProgress(t *testing.T) {
+	behindBalancer(t, func(t *testing.T, client *Client) {
+		for _, err := range client.Tree(t.Context(), "/") {
+			if err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(idleAfter)
+			mustGet(t, client, "/a")
+		}
+	})
+}
+
+func TestIdleCheckSparesNeitherFinishedWorkNorTheOpeningOfASession(t *testing.T) {
+	behindBalancer(t, func(t *testing.T, client *Client) {
+		session, err := client.OpenSession(t.Context(), time.Minute)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := session.Create(t.Context(), "/a", nil); err != nil {
+			t.Fatal(err)
+		}
+		for range client.Tree(t.Context(), "/") {
+			break
+		}
+		used := client.Connection()
+		time.Sleep(idleAfter)
+		openTestSession(t, client)
+		if client.Connection() == used {
+			t.Error("the connection was kept")
+		}
+	})
 }
 
 func TestThrowawayConnectionEndsEarly(t *testing.T) {

@@ -211,8 +211,11 @@ func (l *link) forgetStream(s *stream) {
 	delete(s.connection.resumable, s)
 }
 
-// endStreamsAt ends the resumable streams at a server that has stalled or is unavailable, if the connection is
-// balanced and stays. A quiet watch would take long to notice the fault by itself. serverID is 0 if it is unknown.
+// endStreamsAt ends the resumable streams at a server that has stalled, if the connection is balanced and stays. A
+// quiet watch would take long to notice the fault by itself. serverID is 0 if it is unknown.
+//
+// An error is no reason for this: a healthy follower replies UNAVAILABLE during an election, and the proxy could move
+// its streams to the leader that hangs.
 func (l *link) endStreamsAt(c *connection, serverID uint32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -62,6 +62,9 @@ func (c *call) markResults() {
 
 func (c *call) isWrite() bool { return c.kind == writes }
 
+// isWriteOfSession is false for opening and closing a session.
+func (c *call) isWriteOfSession() bool { return c.writeOptions.GetSession() != nil }
+
 // requireObservedState sets the min_zxid of a read for its next attempt.
 func (c *call) requireObservedState(observed *observedState) {
 	if c.readOptions != nil {

@@ -15,8 +15,8 @@ const tokenCheckInterval = tokenAgeMax / 6
 // errLeft is the cause of the end of a stream whose server the client has left.
 var errLeft = errors.New("the client has left the server, which cannot serve")
 
-// errGivenUp is the cause of the end of a stream whose server has failed another stream of a balanced connection.
-var errGivenUp = errors.New("the server has failed on another stream")
+// errGivenUp is the cause of the end of a stream whose server has stalled on another stream of a balanced connection.
+var errGivenUp = errors.New("the server has stalled on another stream")
 
 // stream is a long-lived RPC: its connection, and its context, which ends when the client leaves the server.
 type stream struct {
@@ -106,21 +106,15 @@ func (s *stream) failure(err error) *Error {
 	if !s.isGivenUp() {
 		s.link.recordFailure(s.connection, failure, s.timeout)
 	}
-	s.endOthersAfter(failure)
+	if context.Cause(s.ctx) == errStalled {
+		s.link.endStreamsAt(s.connection, s.serverID)
+	}
 	return failure
 }
 
-// isGivenUp tells whether the client has ended the stream for the failure of another one. That failure has had all its
+// isGivenUp tells whether the client has ended the stream for the stall of another one. That stall has had all its
 // consequences.
 func (s *stream) isGivenUp() bool { return context.Cause(s.ctx) == errGivenUp }
-
-// endOthersAfter ends the other streams at the server of this one, if the server has stalled or is unavailable.
-func (s *stream) endOthersAfter(failure *Error) {
-	if !s.isGivenUp() && (failure.Reason == ErrUnavailable || context.Cause(s.ctx) == errStalled) {
-		s.link.forgetStream(s)
-		s.link.endStreamsAt(s.connection, s.serverID)
-	}
-}
 
 // leaveServer makes the next stream use another server.
 func (s *stream) leaveServer() {

@@ -110,6 +110,10 @@ func (z *znodes) streamTree(ctx context.Context, request *quoratepb.StreamTreeRe
 			return failure
 		}
 		stream.record(part.Header)
+		if !hasStarted {
+			stream.connection.unrepeatable.Add(1)
+			defer stream.connection.unrepeatable.Add(-1)
+		}
 		if needsConfirmation && !confirmsPoint(part, request) {
 			return unconfirmedPastError()
 		}

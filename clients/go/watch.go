@@ -213,7 +213,6 @@ func (w *watcher) receiveAll(stream *stream) *Error {
 			wasLive := w.state.phase == watchLive
 			events, err := w.state.process(item)
 			if err != nil {
-				stream.endOthersAfter(err)
 				return err
 			}
 			w.failures, w.isTokenRejected = 0, false
