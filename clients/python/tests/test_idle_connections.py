@@ -1,6 +1,7 @@
 """A connection that was idle is replaced only if nothing arrives on it any more, although the other end responds."""
 
 import asyncio
+import queue
 import threading
 import time
 from contextlib import suppress
@@ -13,7 +14,10 @@ from raw_server import Peer
 from waits import WAIT_MAX
 
 from quorate_client import Client, aio, messages
+from quorate_client.calls import Calls
+from quorate_client.runtime.threads import run
 from quorate_client.transport import idle_check
+from quorate_client.transport.grpc_stream import PREFIX
 
 
 @pytest.fixture(autouse=True)
@@ -118,6 +122,124 @@ def test_server_that_pauses_keeps_its_connection(start_raw, pool, monkeypatch, e
             assert is_closed.is_set()
             assert client._core._calls.context.connections.usable() is connection
     assert server.connection_count == 2
+
+
+class BalancedPeer(PausingPeer):
+    """Answers calls. Sends the root of a tree, and leaves it and other streams open. While `is_running` is clear, it
+    sends nothing, and sets `has_write` when a write has arrived."""
+
+    def __init__(self, accepted):
+        super().__init__(accepted)
+        self.is_running, self.has_write = threading.Event(), threading.Event()
+        self.is_running.set()
+
+    def serve(self):
+        for stream_id, operation in self.operations():
+            name = operation.WhichOneof("operation")
+            if name == "set_data" and not self.is_running.is_set():
+                self.has_write.set()
+                self.is_running.wait(WAIT_MAX)
+            opened = {"session_id": 1, "secret": bytes(16), "timeout_ms": 1000 * limits.LONG}
+            self.reply(stream_id, id=operation.id, **{name: opened if name == "open" else {}})
+
+    def flush(self):
+        if self.is_running.is_set():
+            super().flush()
+
+    def _process(self, event):
+        path = dict(event.headers)[b":path"].decode() if isinstance(event, events.RequestReceived) else None
+        if path == messages.STREAM_TREE.path:
+            root = messages.STREAM_TREE.decode.__self__(nodes=[{"path": "/"}]).SerializeToString()
+            self.http2.send_headers(event.stream_id, [(":status", "200"), ("content-type", "application/grpc")])
+            self.http2.send_data(event.stream_id, PREFIX.pack(0, len(root)) + root)
+        elif path != messages.KEEP_ALIVE.path:
+            yield from super()._process(event)
+
+
+@pytest.fixture
+def balanced(start_raw):
+    """Returns a client, and the peer of its first connection. Each later connection reaches another server."""
+    peers = []
+
+    def serve(accepted):
+        peers.append(peer := BalancedPeer(accepted))
+        peer.serve()
+
+    limits.change(CLOSE_TIMEOUT=0)
+    with Client(start_raw(serve).address) as client:
+        client.set("/a", b"")
+        client.get("/a")
+        yield client, peers[0]
+
+
+@pytest.fixture
+def last_steps(monkeypatch):
+    """Holds back the last step of each check, and puts it into the returned queue."""
+    steps = queue.SimpleQueue()
+    close_if_silent = idle_check.IdleCheck._close_if_silent
+
+    def take(check):
+        is_done = threading.Event()
+        check._reactor.submit(close_if_silent, check)
+        check._reactor.submit(is_done.set)
+        assert is_done.wait(WAIT_MAX)
+        return "kept" if check._link.is_usable else "closed"
+
+    monkeypatch.setattr(idle_check.IdleCheck, "_close_if_silent", lambda check: steps.put(lambda: take(check)))
+    return steps
+
+
+def pause_and_start_check(client, peer, last_steps):
+    """Returns the last step of the check, which returns whether the connection was `kept` or `closed`."""
+    peer.is_running.clear()
+    connection = client._core._calls.context.connections.usable()
+    connection._called_at -= 2 * limits.LONG
+    connection.record_call(0, limits.LONG)
+    return last_steps.get(timeout=WAIT_MAX)
+
+
+def write_of(client, kind):
+    """Returns a function that makes a write."""
+    if kind == "no request id":
+        calls = Calls(client._core._calls.context, has_request_ids=False)
+        return lambda: run(calls.write(messages.SET_DATA, path="/a"))
+    writer = client.session() if kind == "session" else client
+    return lambda: writer.set("/a", b"")
+
+
+@pytest.mark.parametrize(("kind", "end"), [("session", "kept"), ("no request id", "kept"), ("request id", "closed")])
+def test_running_check_spares_some_writes(balanced, last_steps, pool, kind, end):
+    client, peer = balanced
+    write = write_of(client, kind)
+    write()
+    last_step = pause_and_start_check(client, peer, last_steps)
+    writing = pool.submit(write)
+    assert peer.has_write.wait(WAIT_MAX)
+    assert last_step() == end
+    peer.is_running.set()
+    writing.result(WAIT_MAX)
+
+
+@pytest.mark.parametrize(("kind", "is_checked"), [("session", False), ("no request id", False), ("opening", True)])
+def test_spared_write_starts_no_check(balanced, monkeypatch, kind, is_checked):
+    client, _ = balanced
+    write = client.session if kind == "opening" else write_of(client, kind)
+    connection, submitted = client._core._calls.context.connections.usable(), []
+    monkeypatch.setattr(connection, "_check_idle", submitted.append)
+    connection._called_at -= 2 * limits.LONG
+    write()
+    assert len(submitted) == is_checked
+
+
+@pytest.mark.parametrize(("is_finished", "end"), [(False, "kept"), (True, "closed")])
+def test_check_spares_a_tree_only_while_it_is_in_progress(balanced, last_steps, is_finished, end):
+    client, peer = balanced
+    write_of(client, "session")()  # a finished write does not count either
+    tree = client.tree("/")
+    next(tree)
+    if is_finished:
+        tree.close()
+    assert pause_and_start_check(client, peer, last_steps)() == end
 
 
 def test_slow_server_keeps_its_connection(start_raw, monkeypatch):

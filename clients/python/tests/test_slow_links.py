@@ -603,31 +603,50 @@ def test_streams_leave_a_server_that_has_stalled_on_another_stream(server, clien
 
 
 @pytest.mark.usefixtures("patient_streams")
-def test_streams_except_trees_leave_an_unavailable_server_and_keep_the_connection(server, client, large_pool):
+@pytest.mark.parametrize("reason", ["UNAVAILABLE", "DEADLINE_EXCEEDED"])
+def test_streams_stay_at_the_server_of_a_channel_that_replies_with_an_error(server, client, large_pool, reason):
+    """A healthy follower replies so during an election. The proxy could move its streams to the faulty leader."""
+    peer = start_streams(server, client, large_pool)
+    given_up = connection_of(client).servers.given_up(2)
+    reading = large_pool.submit(client.get, "/a")
+    answer_as(2, peer, error={"reason": f"ERROR_REASON_{reason}", "maybe_applied": False})
+    if reason == "UNAVAILABLE":
+        answer_as(1, peer, get={})
+    peer.wait_until(reading.done)
+    expect_no_new_streams(peer)
+    assert not given_up.is_done
+
+
+@pytest.mark.usefixtures("patient_streams")
+def test_streams_stay_at_the_server_of_an_unavailable_watch(server, client, large_pool):
+    peer = start_streams(server, client, large_pool)
+    given_up = connection_of(client).servers.given_up(2)
+    stream_id = start_watch(2, peer, client, large_pool, "/failing")
+    canceled = {"canceled": {"error": {"reason": "ERROR_REASON_UNAVAILABLE"}}}
+    send_as(2, peer, stream_id, reply(messages.WATCH, items=[canceled]))
+    assert peer.request(messages.WATCH)[1].create.path == "/failing"
+    expect_no_new_streams(peer)
+    assert not given_up.is_done
+
+
+def expect_no_new_streams(peer):
+    peer.wait(STEP)
+    peer.wait(0)
+    assert [peer.count(method) for method in (messages.WATCH, messages.OBSERVE, messages.KEEP_ALIVE)] == [0, 0, 0]
+
+
+@pytest.mark.usefixtures("patient_streams")
+def test_streams_except_trees_leave_a_server_that_is_given_up_and_keep_the_connection(server, client, large_pool):
     """No server has served within the stall timeout, so a stream that failed by itself would take the connection."""
     peer = start_streams(server, client, large_pool)
     connection = connection_of(client)
     tree_id, second_znode = start_tree(peer, client, large_pool)
     connection.servers.served_at -= 2 * STALL_TIMEOUT
-    large_pool.submit(client.get, "/a")
-    answer_as(2, peer, error={"reason": "ERROR_REASON_UNAVAILABLE"})
+    connection.servers.give_up(2)
     expect_streams_of_second_server(peer)
     assert connection_of(client) is connection
     send_as(2, peer, tree_id, reply(messages.STREAM_TREE, nodes=[{"path": "/a"}]))
     assert second_znode.result(WAIT_MAX).path == "/a"
-
-
-@pytest.mark.usefixtures("patient_streams")
-@pytest.mark.parametrize(("reason", "paths"), [("UNAVAILABLE", {"/2", "/failing"}), ("THROTTLED", {"/failing"})])
-def test_streams_leave_the_server_of_a_watch_only_if_it_is_unavailable(server, client, large_pool, reason, paths):
-    peer = start_streams(server, client, large_pool)
-    stream_id = start_watch(2, peer, client, large_pool, "/failing")
-    canceled = {"canceled": {"error": {"reason": f"ERROR_REASON_{reason}"}}}
-    send_as(2, peer, stream_id, reply(messages.WATCH, items=[canceled]))
-    assert {peer.request(messages.WATCH)[1].create.path for _ in paths} == paths
-    peer.wait(STEP)
-    peer.wait(0)
-    assert peer.count(messages.WATCH) == 0
 
 
 def test_balanced_connection_is_left_if_none_of_its_servers_serves(server, client, pool):

@@ -148,6 +148,8 @@ class Request:
     """For reads."""
     began: float | None = None
     """For writes without a session. By the clock of sessions."""
+    is_spared: bool = False
+    """By the idle check. For writes of a session, and writes without a request id."""
 
 
 class Calls:
@@ -221,12 +223,16 @@ class Calls:
             return await self._write(method, message, deadline)
 
     async def _write(self, method: Method, message: Message, deadline: float) -> Message:
+        is_in_session = self._turns is not None
         if self._ids is None:
-            return await self._repeat(Request(method, message, deadline, "write", self._options.HasField("request_id")))
+            has_id = self._options.HasField("request_id")
+            is_spared = is_in_session or not has_id
+            return await self._repeat(Request(method, message, deadline, "write", has_id, is_spared=is_spared))
         sequence = await self._ids.begin(message.options.request_id, deadline)
-        began = session_now() if self._turns is None else None
+        began = None if is_in_session else session_now()
+        request = Request(method, message, deadline, "write", is_repeatable=True, began=began, is_spared=is_in_session)
         try:
-            return await self._repeat(Request(method, message, deadline, "write", is_repeatable=True, began=began))
+            return await self._repeat(request)
         finally:
             self._ids.finish(sequence)
 
@@ -297,7 +303,12 @@ class Calls:
         if attempts.is_in_doubt and len(encoded) > SHARED_BYTES_MAX:
             stall_timeout *= LARGE_WRITE_PATIENCE
         call = Call(request.method, encoded, request.kind, metadata, request.deadline, stall_timeout)
-        has_stalled = await self._exchange(connection, call, is_repeatable=request.is_repeatable)
+        if request.is_spared:
+            connection.spared_writes.add(call)
+        try:
+            has_stalled = await self._exchange(connection, call, is_repeatable=request.is_repeatable)
+        finally:
+            connection.spared_writes.discard(call)
         if call.is_done and call.error is None:
             context.connections.record_reply(connection, context.stall_timeout, is_looking=call.is_looking)
             return call.result()

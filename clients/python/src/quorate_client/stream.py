@@ -81,8 +81,8 @@ class Stream:
             kind = GoneAwayError if self._connection.has_gone_away else QuorateError
             raise await self.fail(kind("CONNECTION_LOST", "the client has left the server"))
         if self._given_up.is_done:
-            self.close()  # not `fail`: the failure of the other stream has had all its consequences
-            raise QuorateError("CONNECTION_LOST", "the server has failed on another stream")
+            self.close()  # not `fail`: the stall of the other stream has had all its consequences
+            raise QuorateError("CONNECTION_LOST", "the server has stalled on another stream")
         return None
 
     async def receive_unless_silent(self, timeout: float, *interrupts: Future[None]) -> Message | None:
@@ -141,7 +141,7 @@ class Stream:
             self._context.connections.leave_server(self._connection, self.served_within)
         elif error.reason in ("CONNECTION_LOST", "TIMEOUT", "UNAVAILABLE"):
             self._context.connections.record_failure(self._connection, error, self.served_within)
-        if (has_stalled or error.reason == "UNAVAILABLE") and not self._connection.retired.is_done:
+        if has_stalled and not self._connection.retired.is_done:
             self._connection.servers.give_up(self._server_id)
         return error
 

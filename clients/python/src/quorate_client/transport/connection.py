@@ -37,6 +37,8 @@ class Connection:
         self.transfers = TransferProgress()
         """Of all links, because they share the way to the server."""
         self.servers = Servers()
+        self.spared_writes: set[Call] = set()
+        """The writes in progress for whose sake the idle check keeps the connection. Their callers maintain this."""
         self._called_at = now()  # by the clock of sessions, which also runs while the machine is suspended
         self._reactor = reactor
         self._route = route
@@ -54,7 +56,7 @@ class Connection:
         if self._called_at - previous < idle_check.IDLE_AFTER or stall_timeout <= idle_check.CHECK_TIMEOUT:
             return
         # The window updates for an earlier upload can be further apart than the check waits.
-        if not self.transfers.has_moved_within(idle_check.IDLE_AFTER):
+        if not self.transfers.has_moved_within(idle_check.IDLE_AFTER) and not self.spared_writes:
             self._reactor.submit(self._check_idle, request_bytes)
 
     def reply_due(self, kind: Kind) -> float:
@@ -95,7 +97,12 @@ class Connection:
         self._lanes[call.kind].add(call)
 
     def _check_idle(self, request_bytes: int) -> None:
-        idle_check.IdleCheck(self._reactor, next(iter(self._links)), self._route).start(request_bytes)
+        link, streams = next(iter(self._links.items()))
+
+        def is_spared() -> bool:
+            return bool(self.spared_writes) or any(rpc.is_tree_in_progress for rpc in streams)
+
+        idle_check.IdleCheck(self._reactor, link, self._route, is_spared).start(request_bytes)
 
     def _forget(self, call: Call) -> None:
         if call.forget is not None:

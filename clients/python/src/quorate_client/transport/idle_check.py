@@ -5,10 +5,13 @@ stall timeout would then take the whole time of a call. So the link of the first
 nothing arrives on it within `CHECK_TIMEOUT`. A health check makes sure that a slow server sends something, too.
 
 Silence alone is not enough, because a server that has only paused would still answer the calls in progress. The other
-end also has to respond on a throwaway link.
+end also has to respond on a throwaway link. Behind a TCP balancer, that response may come from another server. So the
+link also stays while it carries a tree in progress, a write of a session, or a write without a request id.
 """
 
 from __future__ import annotations
+
+from collections.abc import Callable
 
 from quorate_client.transport.grpc_stream import GrpcStream
 from quorate_client.transport.link import Link
@@ -34,10 +37,12 @@ serve them in either order."""
 class IdleCheck:
     """Runs in the reactor's thread."""
 
-    def __init__(self, reactor: Reactor, link: Link, route: Route) -> None:
+    def __init__(self, reactor: Reactor, link: Link, route: Route, is_spared: Callable[[], bool]) -> None:
+        """`is_spared` returns whether the link has to stay for what it carries."""
         self._reactor = reactor
         self._link = link
         self._route = route
+        self._is_spared = is_spared
         self._received_bytes = link.received_bytes
         self._health_check: GrpcStream | None = None
         self._throwaway: Link | None = None
@@ -82,7 +87,7 @@ class IdleCheck:
 
     def _close_if_silent(self) -> None:
         self._end()
-        if self._is_silent:
+        if self._is_silent and not self._is_spared():
             self._link.close("nothing arrives on the connection since it was idle")
 
     def _close_throwaway(self) -> None:

@@ -73,15 +73,15 @@ class Lane:
     def retire_channel(self, failed: Call) -> None:
         """Retires the Channel if it has carried the call, or has kept it waiting behind a reply that is overdue.
 
-        Gives up the server of the Channel, also if that has ended meanwhile.
+        If the call has got no reply at all, gives up the server of the Channel, also if that has ended meanwhile.
         """
-        channel = self._channel
+        channel, culprit = self._channel, failed.channel
         if channel is not None and (channel is failed.channel or channel.reply_due <= time.monotonic()):
             channel.is_retired = True
             self._reactor.defer(self.advance)
-            self._link.servers.give_up(channel.server_id)
-        elif isinstance(failed.channel, Channel):
-            self._link.servers.give_up(failed.channel.server_id)
+            culprit = channel
+        if failed.is_abandoned and isinstance(culprit, Channel):
+            self._link.servers.give_up(culprit.server_id)
 
     def advance(self) -> None:
         """Does what is possible after any change: completes calls, replaces the Channel, and sends waiting calls."""

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from quorate_client.errors import from_status
 from quorate_client.future import Future
-from quorate_client.messages import Message, Metadata, Method
+from quorate_client.messages import STREAM_TREE, Message, Metadata, Method
 from quorate_client.observed_state import ObservedState
 from quorate_client.transport.grpc_stream import GrpcStream
 from quorate_client.transport.link import Link
@@ -17,6 +17,8 @@ from quorate_client.transport.status import Code, Status
 
 class Rpc:
     def __init__(self, reactor: Reactor, method: Method, observed: ObservedState, servers: Servers) -> None:
+        self.is_tree_in_progress = False
+        """Whether this is a tree that has begun to arrive, and so cannot be repeated."""
         self._reactor = reactor
         self._method = method
         self._observed = observed
@@ -67,6 +69,7 @@ class Rpc:
             if not isinstance(message, bytes) and message.HasField("header"):
                 self._observed.record(message.header)
                 self._servers.record_reply(message.header)
+            self.is_tree_in_progress = self._method is STREAM_TREE
             receiver.set_result(message)
         elif status is None:
             return False

@@ -1,8 +1,8 @@
 """`Servers`: which servers reply on a connection.
 
 A connection is *balanced* if a proxy passes its streams to different servers. If one of them fails, the client replaces
-only the streams at that server. A new connection would spread all streams over all servers again, so that another one
-would fail.
+only the stream, and after a stall also the others at that server. A new connection would spread all streams over all
+servers again, so that another one would fail.
 """
 
 from __future__ import annotations
@@ -33,9 +33,12 @@ class Servers:
         return self._given_up.setdefault(server_id, Future())
 
     def give_up(self, server_id: int) -> None:
-        """Ends the resumable streams at a server that has stalled or is unavailable. For any thread.
+        """Ends the resumable streams at a server that has stalled. For any thread.
 
         A quiet watch would take long to notice the fault by itself. `server_id` is 0 if it is unknown.
+
+        An error is no reason for this: a healthy follower replies `UNAVAILABLE` during an election, and the proxy could
+        move its streams to the leader that hangs.
         """
         if self.is_balanced and server_id and (given_up := self._given_up.pop(server_id, None)) is not None:
             given_up.set_result(None)
