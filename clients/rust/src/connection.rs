@@ -53,6 +53,7 @@ use crate::{Error, Header, Reason, Role, Timeline};
 pub(crate) use self::address::is_exposed;
 pub(crate) use self::connector::Connector;
 pub(crate) use self::dialer::Dialer;
+pub(crate) use self::idle_check::Unrepeatable;
 
 /// Time after which the client leaves a server that looks for a leader. Elections are shorter, so the server is
 /// probably partitioned from the others.

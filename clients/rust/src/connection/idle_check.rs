@@ -4,7 +4,8 @@
 //! stall timeout would then take the whole time of a call. A shorter stall timeout would give a slow ensemble a storm
 //! of reconnections. So only the first call after a pause is suspicious, if nothing arrives soon after it. A health
 //! check makes sure that a slow server sends something, too. A paused server sends nothing, so the client breaks the
-//! connection only if the same address responds on another one.
+//! connection only if the same address responds on another one. Behind a balancer, that may be another server, so the
+//! client never breaks a connection with something that it could not repeat.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,18 +37,31 @@ pub(super) struct IdleCheck {
     dialer: Arc<Dialer>,
     /// By the [clock of sessions](clock). Their keep-alives do not count.
     last_call_at: Mutex<Instant>,
+    /// Each [`Unrepeatable`] has a reference.
+    unrepeatable: Arc<()>,
+}
+
+/// Stands for a download or a write that the end of its connection would fail for good. While it exists, no check
+/// breaks the connection.
+#[derive(Debug)]
+pub(crate) struct Unrepeatable {
+    _reference: Option<Arc<()>>,
 }
 
 impl IdleCheck {
     pub(super) fn new(breaker: AbortHandle, dialer: Arc<Dialer>) -> IdleCheck {
-        IdleCheck { breaker, dialer, last_call_at: Mutex::new(clock::now()) }
+        IdleCheck { breaker, dialer, last_call_at: Mutex::new(clock::now()), unrepeatable: Arc::default() }
     }
 }
 
 impl Connection {
+    pub(crate) fn begin_unrepeatable(&self) -> Unrepeatable {
+        Unrepeatable { _reference: self.idle_check.as_ref().map(|check| Arc::clone(&check.unrepeatable)) }
+    }
+
     /// Records that a call is sent now. Starts a check if the connection was idle, unless `stall_timeout` ends first.
     pub(crate) fn record_call(self: &Arc<Self>, stall_timeout: Duration) {
-        let Some(IdleCheck { breaker, dialer, last_call_at }) = &self.idle_check else { return };
+        let Some(IdleCheck { breaker, dialer, last_call_at, unrepeatable }) = &self.idle_check else { return };
         let now = clock::now();
         let last_call_at = std::mem::replace(&mut *last_call_at.lock(), now);
         let is_idle = now - last_call_at >= IDLE_AFTER && !self.transfers.has_moved_within(IDLE_AFTER);
@@ -57,6 +71,7 @@ impl Connection {
         let connection = Arc::downgrade(self);
         let breaker = breaker.clone();
         let dialer = Arc::clone(dialer);
+        let unrepeatable = Arc::downgrade(unrepeatable);
         let address_index = self.address_index;
         let transfers = self.transfers.clone();
         let reads = transfers.reads();
@@ -72,7 +87,7 @@ impl Connection {
                 && responds_on_new_connection(&dialer, address_index).await
             {
                 sleep(CATCH_UP).await;
-                if is_silent() {
+                if is_silent() && unrepeatable.strong_count() == 1 {
                     breaker.abort();
                 }
             }

@@ -262,6 +262,7 @@ impl Client {
         // Such a write has no stall timeout. A gateway's other calls show whether the server hangs, and on a Channel
         // the write would fail with them.
         let ends_with_connection = !is_repeatable && self.core.has_independent_calls;
+        let _unrepeatable = (!is_repeatable).then(|| connection.begin_unrepeatable());
         let sent_at = Instant::now();
         let call = |transport| {
             let remaining = deadline.saturating_duration_since(Instant::now());

@@ -13,9 +13,9 @@ use quorate_sync::Mutex;
 use v1::snapshot_response::Part;
 
 use super::rpc::{Reply, Rpc, RpcOperation};
-use crate::connection::Connection;
 use crate::connection::authorized_transport::AuthorizedTransport;
 use crate::connection::responses::Responses;
+use crate::connection::{Connection, Unrepeatable};
 use crate::core::Core;
 use crate::dispatch::operation::raise_min_zxid;
 use crate::reply::header::Header;
@@ -101,7 +101,8 @@ impl TakeSnapshot {
         self.client.core.call_connections().record_header(&connection, head.header.as_ref());
         let header = head.header.as_ref().map(Header::from).unwrap_or_default();
         let v1::SnapshotHead { header: _, zxid, bytes, digest, znodes } = head;
-        Ok(Snapshot { header, zxid, bytes, digest, znodes, stream, received_bytes: 0, has_ended: false })
+        let _unrepeatable = connection.begin_unrepeatable();
+        Ok(Snapshot { header, zxid, bytes, digest, znodes, stream, _unrepeatable, received_bytes: 0, has_ended: false })
     }
 }
 
@@ -151,6 +152,7 @@ pub struct Snapshot {
     pub znodes: u64,
     /// Never locked: it makes this stream `Sync`.
     stream: Mutex<Responses<v1::SnapshotResponse>>,
+    _unrepeatable: Unrepeatable,
     received_bytes: u64,
     has_ended: bool,
 }

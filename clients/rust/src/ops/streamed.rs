@@ -9,9 +9,9 @@ use quorate_proto::rpc::{RequestMessage, ResponseMessage};
 use quorate_proto::v1;
 use quorate_sync::Mutex;
 
-use crate::connection::Connection;
 use crate::connection::authorized_transport::AuthorizedTransport;
 use crate::connection::responses::Responses;
+use crate::connection::{Connection, Unrepeatable};
 use crate::dispatch::operation::raise_min_zxid;
 use crate::{CallOptions, Client, Error, Reason};
 
@@ -28,6 +28,7 @@ pub(super) trait Batch: ResponseMessage {
 pub(super) struct Streamed<B: Batch> {
     pub(super) client: Client,
     connection: Arc<Connection>,
+    _unrepeatable: Unrepeatable,
     /// Never locked: it makes the public streams `Sync`.
     stream: Mutex<Responses<B>>,
     /// The last message, without its items.
@@ -59,7 +60,16 @@ impl<B: Batch> Streamed<B> {
         let (connection, (first, stream)) = started.map_err(|error| client.root.remove_from_error(error))?;
         let mut last = first.ok_or_else(|| Error::new(Reason::Protocol, "the server ended the stream at once"))?;
         core.call_connections().record_header(&connection, last.header());
-        Ok(Streamed { items: last.take_items().into(), client, connection, stream, last, has_ended: false })
+        let _unrepeatable = connection.begin_unrepeatable();
+        Ok(Streamed {
+            items: last.take_items().into(),
+            client,
+            connection,
+            _unrepeatable,
+            stream,
+            last,
+            has_ended: false,
+        })
     }
 
     /// Whether an item has arrived that was not returned yet.

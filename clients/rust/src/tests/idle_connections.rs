@@ -12,7 +12,9 @@ use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
 use crate::fake::{FakeEnsemble, Fault};
 use crate::session::clock::SIMULATED_SUSPENSION;
-use crate::{Access, Client};
+use crate::{Access, Builder, Client};
+
+const PAUSE_AFTER: Duration = Duration::from_secs(70);
 
 /// `forget` lets the NAT discard all further bytes of the open connections.
 fn client_behind_nat(fake: &FakeEnsemble, access: Access, forget: &Arc<Notify>) -> Client {
@@ -57,23 +59,40 @@ async fn dropped_connection_is_replaced_after_three_seconds() {
 #[tokio::test(start_paused = true)]
 async fn connection_survives_a_pause_of_the_server() {
     // In the second case, the server serves the new connection first.
-    for (old_pause_ms, new_pause_ms) in [(4_000, 4_000), (4_200, 4_000)] {
+    for old_pause_ms in [4_000, 4_200] {
         let fake = FakeEnsemble::default();
-        let paused_at = Instant::now() + Duration::from_secs(70);
-        let server = fake.clone();
-        let connect = move |_: &str| {
-            let pause_ms = if server.state.lock().connections == 0 { old_pause_ms } else { new_pause_ms };
-            let pause = paused_at..paused_at + Duration::from_millis(pause_ms);
-            ready(server.connect(1).map(|far| with_pause(far, pause)))
-        };
-        let client = Client::builder().addresses(["server:1"]).idempotent_writes(false).connector(connect).build();
-        client.set("/a", "").await.expect("connected");
-        sleep_until(paused_at + Duration::from_millis(1)).await;
-        client.set("/a", "").await.expect("the first connection delivers the reply");
-        sleep(Duration::from_secs(5)).await;
-        let state = fake.state.lock();
-        assert_eq!((state.connections, state.open_connections), (2, 1), "{old_pause_ms}");
+        let client = builder_with_pauses(&fake, old_pause_ms, 4_000).build();
+        write_during_pause(&fake, &client).await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn unrepeatable_write_survives_a_pause_although_a_balancer_has_other_servers() {
+    for access in [Access::Channel, Access::Unary] {
+        let fake = FakeEnsemble::default();
+        let client = builder_with_pauses(&fake, 4_000, 0).access(access).idempotent_writes(false).build();
+        write_during_pause(&fake, &client).await;
+    }
+}
+
+async fn write_during_pause(fake: &FakeEnsemble, client: &Client) {
+    client.set("/a", "").await.expect("connected");
+    sleep(PAUSE_AFTER + Duration::from_millis(1)).await;
+    client.set("/a", "").await.expect("the first connection delivers the reply");
+    sleep(Duration::from_secs(5)).await;
+    let state = fake.state.lock();
+    assert_eq!((state.connections, state.open_connections), (2, 1));
+}
+
+/// The first connection pauses for `old_pause_ms`, and later ones for `new_pause_ms`.
+fn builder_with_pauses(fake: &FakeEnsemble, old_pause_ms: u64, new_pause_ms: u64) -> Builder {
+    let paused_at = Instant::now() + PAUSE_AFTER;
+    let server = fake.clone();
+    Client::builder().addresses(["server:1"]).connector(move |_: &str| {
+        let pause_ms = if server.state.lock().connections == 0 { old_pause_ms } else { new_pause_ms };
+        let pause = paused_at..paused_at + Duration::from_millis(pause_ms);
+        ready(server.connect(1).map(|far| with_pause(far, pause)))
+    })
 }
 
 /// Passes no bytes during `pause`.

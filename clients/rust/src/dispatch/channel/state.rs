@@ -13,6 +13,7 @@ use slotmap::{DefaultKey, Key, KeyData, SlotMap};
 use tokio::time::Instant;
 
 use super::batch::Batch;
+use crate::connection::Unrepeatable;
 use crate::core::request_ids::RequestIdGuard;
 use crate::credentials::token::Token;
 use crate::dispatch::operation::{WireOperation, WireReply, is_large, require_min_zxid, state_doubt};
@@ -107,6 +108,8 @@ pub(super) struct State {
     last_activity: Option<Instant>,
     /// Whether the present stream takes no more calls, and ends when it has all replies.
     is_draining: bool,
+    /// Present if an unrepeatable write was sent since the server's last message.
+    unrepeatable: Option<Unrepeatable>,
     /// Waker of the outgoing stream while it can send nothing. Used when that may have changed or the stream must end.
     sender: Option<Waker>,
     /// Error of all present and future calls; `None` while the Channel is open.
@@ -256,6 +259,7 @@ impl State {
         self.pending_replies = 0;
         self.last_activity = None;
         self.is_draining = false;
+        self.unrepeatable = None;
         deferred.wakers.extend(self.sender.take());
         self.stream
     }
@@ -308,15 +312,16 @@ impl State {
 
     /// Appends queued calls to `message`, up to the bounds of a message and the maximum of calls in flight. Reads wait
     /// until the server has applied `min_zxid`. If the window of request ids has no space for the next write, stops
-    /// there, and `waker` is woken when the window has space.
+    /// there, and `waker` is woken when the window has space. Returns whether it has appended an unrepeatable write.
     pub(super) fn fill_batch(
         &mut self,
         now: Instant,
         min_zxid: Option<v1::ZxidBound>,
         waker: &Waker,
         message: &mut Batch,
-    ) {
+    ) -> bool {
         let mut operations = 0;
+        let mut has_unrepeatable = false;
         let bytes_max = BATCH_BYTES_MAX.saturating_sub(message.request.encoded_len() + ENVELOPE_BYTES);
         while let Some(id) = self.queue.pop_front() {
             let Some(call) = self.calls.get_mut(id).filter(|call| matches!(call.progress, Progress::Queued)) else {
@@ -338,6 +343,7 @@ impl State {
             call.progress = Progress::Sent;
             self.in_flight += usize::from(call.is_in_flight());
             operations += 1;
+            has_unrepeatable |= !call.is_repeatable;
             if !call.is_write {
                 require_min_zxid(&mut call.operation, min_zxid);
             }
@@ -358,6 +364,12 @@ impl State {
             self.pending_replies += operations;
             self.last_activity.get_or_insert(now);
         }
+        has_unrepeatable
+    }
+
+    /// Keeps this until the server's next message, or the end of the stream.
+    pub(super) fn hold(&mut self, unrepeatable: Unrepeatable) {
+        self.unrepeatable = Some(unrepeatable);
     }
 
     pub(super) fn stream_zxid(&self) -> u64 {
@@ -367,6 +379,7 @@ impl State {
     /// Records that a message with this zxid in its header was received, after its replies were processed.
     pub(super) fn record_message(&mut self, now: Instant, zxid: u64) {
         self.stream_zxid = self.stream_zxid.max(zxid);
+        self.unrepeatable = None;
         self.last_activity = (self.pending_replies > 0).then_some(now);
     }
 

@@ -68,11 +68,14 @@ impl Outgoing {
         if state.has_queued_calls() {
             let min_zxid = self.shared.observed.newer_than(state.stream_zxid());
             let in_flight = state.in_flight();
-            state.fill_batch(Instant::now(), min_zxid, context.waker(), &mut batch);
+            let has_unrepeatable = state.fill_batch(Instant::now(), min_zxid, context.waker(), &mut batch);
             if state.in_flight() > in_flight
                 && let Some(connection) = self.connection.upgrade()
             {
                 connection.record_call(self.shared.stall_timeout.normal);
+                if has_unrepeatable {
+                    state.hold(connection.begin_unrepeatable());
+                }
             }
         }
         if batch.is_empty() {

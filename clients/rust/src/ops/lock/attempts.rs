@@ -99,6 +99,7 @@ impl<'a> Attempts<'a> {
         if due == now {
             connection.record_call(core.stall_timeout);
         }
+        let _unrepeatable = (effect == Effect::EachTime).then(|| connection.begin_unrepeatable());
         let stall_timeout = if effect == Effect::EachTime { TIMEOUT_MAX } else { core.stall_timeout };
         let reply = connection.unless_stalled(due, stall_timeout, call(transport, deadline - Instant::now()));
         let error = match timeout_at(deadline, reply).await {
