@@ -2,7 +2,10 @@
 //
 // If one of three such servers hangs, only its streams are replaced. A new connection would spread all streams over all
 // servers again, so that one of them would meet the faulty server each time. A quiet stream would notice the fault
-// only much later, so it ends as soon as another stream has given up its server.
+// only much later, so it ends as soon as another stream has stalled at its server.
+//
+// Only a stall ends other streams. A healthy follower replies `UNAVAILABLE` during an election, and the proxy could
+// pass the successors of its streams to the leader that hangs. A cut by the proxy says nothing about the server.
 
 import { Role } from "./proto/quorate/v1/common_pb.js";
 import type { Header } from "./transport.js";
@@ -35,7 +38,7 @@ export class ReplyingServers {
     if (showsProgress && role !== Role.LOOKING) this.#servedAt = now;
   }
 
-  /** Ends the resumable streams of a server that was given up. The id 0 names no server. */
+  /** Ends the resumable streams of a server that has stalled. The id 0 names no server. */
   endStreamsOf(serverId: number): void {
     if (!this.#isBalanced || serverId === 0) return;
     for (const stream of this.resumable) if (stream.serverId === serverId) stream.end();

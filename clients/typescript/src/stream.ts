@@ -37,7 +37,7 @@ export interface StreamLimits {
   onConnection?: (transfers: TransferProgress) => void;
   /** Whether the first reply is due like that of a call, and later ones have no time limit. */
   isQuiet?: boolean;
-  /** Whether the caller continues on a new stream, so that this one can end when its server is given up. */
+  /** Whether the caller continues on a new stream, so that this one can end when another stalls at its server. */
   isResumable?: boolean;
 }
 
@@ -80,7 +80,7 @@ export async function* openStream<I extends DescMessage, O extends DescMessage, 
   const own: ResumableStream = {
     serverId: 0,
     end: () =>
-      failure.abort((givenUp ??= new QuorateError("CONNECTION_LOST", "the server has failed on another stream"))),
+      failure.abort((givenUp ??= new QuorateError("CONNECTION_LOST", "the server has stalled on another stream"))),
   };
   const limits = {
     signals: [signal, failure.signal],
@@ -151,9 +151,8 @@ export async function* openStream<I extends DescMessage, O extends DescMessage, 
     if (connection && cannotServe && !signal.aborted && error !== givenUp) {
       const isLost = error.reason === "CONNECTION_LOST";
       connections.onLoss(connection, error, isLost ? status : undefined, options.servedWithinMs);
-      // A stream that is lost without a stall may have been cut by the proxy, which says nothing about its server.
       const hasStalled = isSilent || error === failure.signal.reason;
-      if (hasStalled || !isLost) connection.servers?.endStreamsOf(own.serverId);
+      if (hasStalled) connection.servers?.endStreamsOf(own.serverId);
     }
     throw error;
   } finally {

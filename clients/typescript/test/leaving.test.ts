@@ -7,18 +7,23 @@ import type { ServerHttp2Stream } from "node:http2";
 import { test, type TestContext } from "node:test";
 import { setImmediate } from "node:timers/promises";
 
+import { Code } from "@connectrpc/connect";
+
+import { Calls } from "../src/calls.js";
 import { now } from "../src/clock.js";
 import type { QuorateError } from "../src/errors.js";
 import { ErrorReason } from "../src/proto/quorate/v1/common_pb.js";
 import { ObserveResponseSchema } from "../src/proto/quorate/v1/lock_pb.js";
-import { ChannelResponseSchema, KeepAliveResponseSchema, SessionState } from "../src/proto/quorate/v1/session_pb.js";
+import { ChannelResponseSchema, KeepAliveResponseSchema } from "../src/proto/quorate/v1/session_pb.js";
+import { SessionService, SessionState } from "../src/proto/quorate/v1/session_pb.js";
 import { WatchResponseSchema } from "../src/proto/quorate/v1/watch_pb.js";
-import { StreamTreeResponseSchema } from "../src/proto/quorate/v1/znode_pb.js";
+import { StreamTreeResponseSchema, ZnodeService } from "../src/proto/quorate/v1/znode_pb.js";
 import { followLeader } from "../src/recipes/leader.js";
+import { RequestIds } from "../src/request-ids.js";
 import { Session } from "../src/session.js";
 import { Clock } from "./clock.js";
-import { header } from "./fake.js";
-import { encode, ignore, Peer, type PeerChannel, replyTo } from "./peer.js";
+import { header, status } from "./fake.js";
+import { encode, ignore, Peer, type PeerChannel, replyTo, trailersOf } from "./peer.js";
 
 const A_MINUTE = { timeoutMs: 60_000 };
 
@@ -131,6 +136,72 @@ test("the throwaway connection ends when a byte arrives on the idle one", async 
   assert.equal(await outcome, "written");
   clock.advance(500);
   await throwawayClosed;
+});
+
+type Idle = Awaited<ReturnType<typeof startIdle>>;
+
+/** The session sends no keep-alives, whose replies would end a check. */
+function writeInSession({ client }: Idle): Promise<unknown> {
+  const credential = { sessionId: 7n, secret: new Uint8Array(16) };
+  const calls = new Calls(client.calls.core, RequestIds.forSession(), credential);
+  return calls.write(ZnodeService.method.setData, { path: "/a" });
+}
+
+/** Lets the server pause for longer than a check waits, and then answer the write. */
+async function assertNoCheck({ clock, peer, rpcs, pass, channel }: Idle, written: Promise<unknown>): Promise<void> {
+  const streams = rpcs.length;
+  await until(() => channel.unread.length > 0);
+  clock.advance(4_000);
+  await Promise.all([channel.answer(), written]);
+  await pass(0);
+  assert.deepEqual([peer.counts.connections, rpcs.length], [1, streams]);
+}
+
+test("a write of a session starts no check", async (context) => {
+  const setup = await startIdle(context);
+  await assertNoCheck(setup, writeInSession(setup));
+});
+
+test("a write of a session ends a running check", async (context) => {
+  const setup = await startSilence(context);
+  const { clock, peer, channel, outcome, check, throwawayClosed } = setup;
+  check.respond({ ":status": 404 });
+  await throwawayClosed;
+  const written = writeInSession(setup);
+  await until(() => channel.unread.length > 1);
+  clock.advance(1_000);
+  await peer.settle();
+  channel.serve();
+  await Promise.all([outcome, written]);
+  assert.deepEqual(peer.counts, { connections: 2, channels: 1, unary: 0 });
+});
+
+test("opening a session starts a check", async (context) => {
+  const { clock, peer, client, channel } = await startIdle(context);
+  client.calls.call(SessionService.method.open, {}).catch(ignore);
+  await until(() => channel.unread.length > 0);
+  clock.advance(3_000);
+  await until(() => peer.counts.connections === 2);
+});
+
+test("a connection is not checked until its tree has ended", async (context) => {
+  const setup = await start(context, 1);
+  const { clock, peer, client, rpcs, pass } = setup;
+  const channel = await write(setup);
+  const tree = client.tree("/a");
+  const first = tree.next();
+  await until(() => rpcs.length > 0);
+  rpcs[0]!.respond({ "content-type": "application/grpc" });
+  rpcs[0]!.write(encode(StreamTreeResponseSchema, { header: header(1n), nodes: [{ path: "/a", stat: {} }] }));
+  await first;
+  await pass(10_000);
+  await assertNoCheck({ ...setup, channel }, client.set("/a", ""));
+  await tree.return();
+  await pass(10_000);
+  client.set("/a", "").catch(ignore);
+  await until(() => channel.unread.length > 0);
+  clock.advance(3_000);
+  await until(() => peer.counts.connections === 2);
 });
 
 test("a slow server keeps an idle connection by any response to the health check", async (context) => {
@@ -330,12 +401,30 @@ test("long-lived streams leave the server of a Channel that has stalled, and a t
   assert.deepEqual(await reopened(), LONG_LIVED);
 });
 
-test("long-lived streams leave the server of a Channel that is unavailable", async (context) => {
+test("long-lived streams stay at the server of a Channel that is unavailable", async (context) => {
   const { read, faulty, reopened } = await startStreams(context);
   const error = { reason: ErrorReason.UNAVAILABLE };
   await answerAs(2, faulty, ({ id }) => ({ id, result: { case: "error", value: error } }));
   await read;
-  assert.deepEqual(await reopened(), LONG_LIVED);
+  assert.deepEqual(await reopened(), []);
+});
+
+test("a stream that is unavailable ends no other stream", async (context) => {
+  const { peer, client, pass, read, faulty, reopened } = await startStreams(context);
+  await Promise.all([answerAs(2, faulty), read]);
+  const { onRpc } = peer;
+  const opened = new Promise<ServerHttp2Stream>((resolve) => (peer.onRpc = resolve));
+  client.tree("/a", A_MINUTE).next().catch(ignore);
+  const tree = await opened;
+  peer.onRpc = onRpc;
+  tree.resume().respond({ "content-type": "application/grpc" }, { waitForTrailers: true });
+  tree.on("wantTrailers", () => tree.sendTrailers(trailersOf(status(Code.Unavailable, "UNAVAILABLE"))));
+  await pass(0);
+  tree.end(encode(StreamTreeResponseSchema, { header: { ...header(1n), serverId: 2 } }));
+  await pass(0);
+  // The status asks for this wait before the next attempt.
+  await pass(250);
+  assert.deepEqual(await reopened(), ["StreamTree"]);
 });
 
 test("long-lived streams leave the server of a keep-alive that has stalled", async (context) => {

@@ -233,10 +233,8 @@ export class Channel implements AttemptQueue {
     if (hasProgress) this.repliedAt = now;
     this.#replyDue = now + this.#stallTimeoutMs;
     // The next Channel can reach another server.
-    const isGivenUp = this.owner.servers.isBalanced && replies.some(isUnavailable);
-    if (isGivenUp) this.#state = "retired";
+    if (this.owner.servers.isBalanced && replies.some(isUnavailable)) this.#state = "retired";
     for (const reply of replies) this.#onReply(reply, header, now);
-    if (isGivenUp) this.owner.servers.endStreamsOf(this.#serverId);
     if (this.#waiting.first || this.#state === "retired" || !this.owner.isOpen()) this.#scheduleFlush();
   }
 

@@ -6,6 +6,9 @@
 //
 // A server that is only paused is just as silent, and closing its connection would fail calls for nothing. So the
 // client closes the connection, and retries its calls, only if the same address responds on a new connection.
+//
+// Behind a TCP balancer, that response can come from another server. So the check never closes a connection that
+// carries what cannot always be repeated: a tree, or a write of a session. All other writes have a request id.
 
 import type { Socket } from "node:net";
 
@@ -35,6 +38,8 @@ export class IdleCheck {
   // The first clock stops while the machine is suspended, and the second one can be set back.
   #lastCallAt = performance.now();
   #lastCallAtDate = Date.now();
+  /** The number of bytes that had arrived at the start of the last check; undefined if a write has ended the check. */
+  #bytesAtStart?: number;
   /** While a check runs and has not sent its health check: the number of bytes that had arrived at its start. */
   #unaskedAtBytes?: number;
   /** Aborts the throwaway connection of the present check. */
@@ -55,6 +60,7 @@ export class IdleCheck {
     const idleMs = Math.max(startedAt - this.#lastCallAt, date - this.#lastCallAtDate);
     this.#lastCallAt = startedAt;
     this.#lastCallAtDate = date;
+    if (call.kind === "write" && attempt.options?.session) return this.#end();
     // An earlier call may still be uploading. On a slow link, the health check would be queued behind it for too long.
     if (idleMs >= IDLE_AFTER_MS && attempt.isAlone && call.stallTimeoutMs > CHECK_TIMEOUT_MS) this.#start();
     // Later, the health check would be queued behind this request.
@@ -70,35 +76,42 @@ export class IdleCheck {
     const { bytesRead } = this.socket;
     // The server's settings have arrived, so this runtime does not count, and every connection would seem dropped.
     if (!bytesRead) return;
+    this.#bytesAtStart = bytesRead;
     this.#unaskedAtBytes = bytesRead;
-    this.#awaitByte(bytesRead, 0);
+    this.#awaitByte(0);
   }
 
-  #awaitByte(bytesAtStart: number, waitedMs: number): void {
-    if (!this.#isSilent(bytesAtStart)) return;
-    if (waitedMs >= CHECK_TIMEOUT_MS) return void this.#closeIfAddressResponds(bytesAtStart);
+  #end(): void {
+    this.#bytesAtStart = undefined;
+    this.#unaskedAtBytes = undefined;
+  }
+
+  #awaitByte(waitedMs: number): void {
+    if (!this.#goesOn()) return;
+    if (waitedMs >= CHECK_TIMEOUT_MS) return void this.#closeIfAddressResponds();
     if (waitedMs >= CHECK_DELAY_MS) this.#sendHealthCheck();
-    setTimeout(() => this.#awaitByte(bytesAtStart, waitedMs + STEP_MS), STEP_MS).unref();
+    setTimeout(() => this.#awaitByte(waitedMs + STEP_MS), STEP_MS).unref();
   }
 
-  #isSilent(bytesAtStart: number): boolean {
-    return this.socket.bytesRead === bytesAtStart && !this.socket.destroyed;
+  /** Whether the connection is still silent, and the check may close it. */
+  #goesOn(): boolean {
+    return this.socket.bytesRead === this.#bytesAtStart && !this.socket.destroyed && !this.session.carriesTree;
   }
 
-  async #closeIfAddressResponds(bytesAtStart: number): Promise<void> {
+  async #closeIfAddressResponds(): Promise<void> {
     this.#throwaway?.abort();
     const throwaway = (this.#throwaway = new AbortController());
     // HTTP/2 reads the socket without events.
-    const abortAfterByte = () => {
-      if (!this.#isSilent(bytesAtStart)) throwaway.abort();
-      if (!throwaway.signal.aborted) setTimeout(abortAfterByte, STEP_MS).unref();
+    const abortAfterCheck = () => {
+      if (!this.#goesOn()) throwaway.abort();
+      if (!throwaway.signal.aborted) setTimeout(abortAfterCheck, STEP_MS).unref();
     };
-    abortAfterByte();
+    abortAfterCheck();
     const responds = await this.addressResponds(throwaway.signal);
     throwaway.abort();
     if (!responds) return;
     const closeIfSilent = () => {
-      if (this.#isSilent(bytesAtStart)) this.close();
+      if (this.#goesOn()) this.close();
     };
     // After a blocked event loop, timers run before the socket is read.
     setTimeout(() => setImmediate(closeIfSilent), GRACE_MS).unref();

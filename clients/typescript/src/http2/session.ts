@@ -8,6 +8,7 @@ import type { MessageShape } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
 
 import type { Attempt } from "../attempt.js";
+import { ZnodeService } from "../proto/quorate/v1/znode_pb.js";
 import { HEALTH_CHECK_PATH, TransferProgress } from "../transfer-progress.js";
 import type { Reply } from "../transport.js";
 import { Rpc } from "./rpc.js";
@@ -15,6 +16,7 @@ import { Rpc } from "./rpc.js";
 export class GrpcSession {
   readonly transfers = new TransferProgress((timeoutMs) => this.responds(timeoutMs));
   #streams = 0;
+  #trees = 0;
 
   constructor(
     private readonly session: ClientHttp2Session,
@@ -27,6 +29,11 @@ export class GrpcSession {
   /** Whether new RPCs can begin. */
   get isOpen(): boolean {
     return !this.session.closed && !this.session.destroyed;
+  }
+
+  /** Whether a tree is in progress. */
+  get carriesTree(): boolean {
+    return this.#trees > 0;
   }
 
   /** Begins an RPC. Throws a `ConnectError` if the session is not open. */
@@ -94,8 +101,11 @@ export class GrpcSession {
     signal.addEventListener("abort", cancel);
     if (signal.aborted) cancel();
     if (this.#streams++ === 0) this.session.ref();
+    const isTree = method.name === ZnodeService.method.streamTree.name;
+    if (isTree) this.#trees++;
     rpc.stream.once("close", () => {
       signal.removeEventListener("abort", cancel);
+      if (isTree) this.#trees--;
       if (--this.#streams === 0) this.session.unref();
     });
     const send = async () => {
