@@ -75,6 +75,11 @@ final class Connection {
     return channel.transfers();
   }
 
+  /** Keeps the idle check from closing the connection until this call has ended. */
+  void keepOpenFor(Attempt<?, ?> call) {
+    idleCheck.suspendUntil(call);
+  }
+
   /** Sends a call, and completes it. The client has to have its first token. */
   void send(Attempt<?, ?> call, ChannelKind kind) {
     if (call.remaining().isNegative()) {
@@ -202,14 +207,17 @@ final class Connection {
   }
 
   /**
-   * Handles that a server has stalled or is unavailable. If the connection has stayed open, ends
-   * the resumable streams of that server: a quiet one would notice the fault only much later.
+   * Handles that a server has stalled. If the connection has stayed open, ends the resumable
+   * streams of that server: a quiet one would notice the fault only much later.
+   *
+   * <p>{@code UNAVAILABLE} is no reason for this. A healthy follower replies so during an election,
+   * and the proxy could pass the successors of its streams to the leader that hangs.
    */
   void endStreamsOf(int serverId) {
     if (!isOpen()) {
       return;
     }
-    var failure = new Failure(Reason.CONNECTION_LOST, "the server has failed on another stream");
+    var failure = new Failure(Reason.CONNECTION_LOST, "the server has stalled on another stream");
     for (ResumableStream stream : servers.takeStreamsOf(serverId)) {
       // Not in this thread: it can hold the lock of one watch, and each other watch takes its own.
       delays.executor().execute(() -> stream.abandon(failure));

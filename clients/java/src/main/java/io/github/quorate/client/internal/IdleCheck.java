@@ -4,6 +4,7 @@ import com.google.protobuf.Message;
 import io.github.quorate.client.internal.http2.Http2Connection;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -18,6 +19,9 @@ import org.slf4j.LoggerFactory;
  *
  * <p>Closing the connection to a paused server would fail calls for nothing. So the client closes
  * it, and retries its calls, only if the same address responds on a throwaway connection.
+ *
+ * <p>Behind a TCP balancer, that response can come from another server. So the check never closes a
+ * connection that carries a tree, a write of a session, or a write without a request id.
  */
 final class IdleCheck {
   private static final Logger log = LoggerFactory.getLogger(IdleCheck.class);
@@ -40,6 +44,9 @@ final class IdleCheck {
   private final Delays delays;
   private final Supplier<CompletableFuture<Http2Connection>> dialThrowaway;
 
+  /** Number of calls in progress for which the connection has to stay open. */
+  private final AtomicInteger suspensions = new AtomicInteger();
+
   /** False if the stall timeout detects a dropped connection just as soon. */
   private final boolean isUseful;
 
@@ -60,6 +67,13 @@ final class IdleCheck {
     this.isUseful = settings.stallTimeout().minus(DELAY).compareTo(TIMEOUT) > 0;
   }
 
+  /** Until the call is done, no check starts, and a running one ends at its next step. */
+  void suspendUntil(CompletableFuture<?> call) {
+    suspensions.incrementAndGet();
+    // Unlike `whenComplete`, this does not wrap each failure in an exception with a stack trace.
+    var unused = call.handle((done, failure) -> suspensions.decrementAndGet());
+  }
+
   /** Starts the check if the connection is idle. The check does not end with the call. */
   void beforeCall(Message request) {
     if (!isUseful) {
@@ -68,7 +82,7 @@ final class IdleCheck {
     long now = System.currentTimeMillis();
     long idleMillis = now - lastCallAtMillis;
     lastCallAtMillis = now;
-    if (idleMillis < IDLE_AFTER.toMillis()) {
+    if (idleMillis < IDLE_AFTER.toMillis() || suspensions.get() > 0) {
       return;
     }
     // The window updates for an earlier upload can be further apart than the check waits.
@@ -97,26 +111,27 @@ final class IdleCheck {
           throwaway.close();
           ifSilentFor(GRACE, receivedBytes, this::close);
         });
-    cancelUnlessSilent(dialed, receivedBytes);
+    cancelAfterCheck(dialed, receivedBytes);
   }
 
-  private void cancelUnlessSilent(CompletableFuture<?> dialed, long receivedBytes) {
-    if (isSilent(receivedBytes)) {
-      delays.runUnlessDone(dialed, POLL_INTERVAL, () -> cancelUnlessSilent(dialed, receivedBytes));
+  private void cancelAfterCheck(CompletableFuture<?> dialed, long receivedBytes) {
+    if (goesOn(receivedBytes)) {
+      delays.runUnlessDone(dialed, POLL_INTERVAL, () -> cancelAfterCheck(dialed, receivedBytes));
     } else {
       dialed.cancel(true);
     }
   }
 
-  private boolean isSilent(long receivedBytes) {
-    return channel.isOpen() && channel.receivedBytes() == receivedBytes;
+  /** Whether the connection is still silent, and the check may close it. */
+  private boolean goesOn(long receivedBytes) {
+    return channel.isOpen() && channel.receivedBytes() == receivedBytes && suspensions.get() == 0;
   }
 
   private void ifSilentFor(Duration time, long receivedBytes, Runnable action) {
     delays.run(
         time,
         () -> {
-          if (isSilent(receivedBytes)) {
+          if (goesOn(receivedBytes)) {
             action.run();
           }
         });

@@ -172,7 +172,7 @@ final class RetryingCall<Q extends Message, R, T> extends CompletableFuture<T> {
           AttemptFailure failure = failed.failure();
           if (failed.blamesServer()) {
             connections.onFailure(connection, failure.reason(), attempt.hasStalled());
-            if (givesUpServer(failure.reason(), attempt)) {
+            if (isStall(failure.reason(), attempt)) {
               connection.endStreamsOf(attempt.serverId());
             }
           }
@@ -187,12 +187,14 @@ final class RetryingCall<Q extends Message, R, T> extends CompletableFuture<T> {
             retryOrFail(failure);
           }
         });
+    if (needsItsConnection()) {
+      connection.keepOpenFor(attempt);
+    }
     connection.send(attempt, ChannelKind.of(rpc, options));
   }
 
-  private static boolean givesUpServer(Reason reason, Attempt<?, ?> attempt) {
+  private static boolean isStall(Reason reason, Attempt<?, ?> attempt) {
     return switch (reason) {
-      case UNAVAILABLE -> true;
       case CONNECTION_LOST, TIMEOUT, DEADLINE_EXCEEDED -> attempt.hasStalled();
       default -> false;
     };
@@ -410,6 +412,16 @@ final class RetryingCall<Q extends Message, R, T> extends CompletableFuture<T> {
 
   private boolean isRepeatable() {
     return !isWrite() || id != null || calls.options().hasRequestId();
+  }
+
+  /**
+   * Whether the loss of the connection can fail the call, or a tree would have to begin anew. A
+   * write of a session is not sent again after a later one.
+   */
+  private boolean needsItsConnection() {
+    boolean isTree = rpc.method().equals(Rpc.STREAM_TREE.method());
+    boolean isWriteOfSession = isWrite() && calls.options().hasSession();
+    return isTree || isWriteOfSession || !isRepeatable();
   }
 
   private Duration remaining() {

@@ -151,7 +151,7 @@ public final class SessionKeeper implements AutoCloseable {
         boolean hasStalled = e.reason() != Reason.CONNECTION_LOST;
         connections.onFailure(connection, e.reason(), hasStalled, interval());
       }
-      if (e.reason() == Reason.UNAVAILABLE || e.reason() == Reason.TIMEOUT) {
+      if (e.reason() == Reason.TIMEOUT) {
         connection.endStreamsOf(stream.serverId());
       }
       throw e;

@@ -320,9 +320,7 @@ public final class WatchStream implements AutoCloseable {
     } else if (mustLeaveServer) {
       connections.leaveServer(sender.connection(), transport.settings().stallTimeout());
     }
-    boolean isOfServer = !failure.equals(MAY_BE_OLD);
-    if (isOfServer
-        && (failure.reason() == Reason.TIMEOUT || failure.reason() == Reason.UNAVAILABLE)) {
+    if (failure.reason() == Reason.TIMEOUT) {
       sender.connection().endStreamsOf(sender.serverId());
     }
     // A rejected token that has a successor is no refusal.
@@ -331,7 +329,7 @@ public final class WatchStream implements AutoCloseable {
         state.onBreak());
   }
 
-  /** Continues on another RPC, because another stream has given up the server of this one. */
+  /** Continues on another RPC, because another stream has stalled at the server of this one. */
   synchronized void onAbandoned(WatchRpc sender, Failure failure) {
     if (isOn(sender)) {
       backoff = Backoff.RETRY;

@@ -195,6 +195,12 @@ class GivenUpServerTest implements WatchListener {
     assertSame(balanced, transport.connections().forCalls().get().join());
   }
 
+  /** Asks the connection as well, because a stream that it has ended is reopened only later. */
+  private void assertOthersStay(List<String> failed) throws Exception {
+    assertReopened(failed);
+    assertEquals(ALL.size() - failed.size(), balanced.servers().takeStreamsOf(2).size());
+  }
+
   private void failAsUnavailable(String method) {
     var status = GrpcFailuresTest.status(Status.Code.UNAVAILABLE, info("UNAVAILABLE").build());
     first(method).close(status.getStatus(), status.getTrailers());
@@ -208,31 +214,31 @@ class GivenUpServerTest implements WatchListener {
   }
 
   @Test
-  void streamsLeaveTheServerOfAChannelThatIsUnavailable() throws Exception {
+  void channelThatIsUnavailableEndsNoStream() throws Exception {
     start(LONG);
     readWith((stream, read) -> stream.fail(read, ErrorReason.ERROR_REASON_UNAVAILABLE));
-    assertReopened(ALL);
+    assertOthersStay(List.of());
   }
 
   @Test
-  void streamsLeaveTheServerOfAKeepAlive() throws Exception {
+  void keepAliveThatIsUnavailableEndsNoOther() throws Exception {
     start(LONG);
     failAsUnavailable("KeepAlive");
-    assertReopened(ALL);
+    assertOthersStay(List.of("KeepAlive"));
   }
 
   @Test
-  void streamsLeaveTheServerOfAWatch() throws Exception {
+  void watchThatIsUnavailableEndsNoOther() throws Exception {
     start(LONG);
     failAsUnavailable("Watch");
-    assertReopened(ALL);
+    assertOthersStay(List.of("Watch"));
   }
 
   @Test
-  void streamsLeaveTheServerOfAFollowedLeader() throws Exception {
+  void followedLeaderThatIsUnavailableEndsNoOther() throws Exception {
     start(LONG);
     failAsUnavailable("Observe");
-    assertReopened(ALL);
+    assertOthersStay(List.of("Observe"));
   }
 
   @Test

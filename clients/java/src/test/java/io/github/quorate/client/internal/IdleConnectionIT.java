@@ -9,6 +9,9 @@ import static org.junit.jupiter.api.Assertions.assertNotSame;
 import static org.junit.jupiter.api.Assertions.assertSame;
 
 import io.github.quorate.client.internal.http2.SlowTransfers;
+import io.github.quorate.client.internal.proto.CommonProto.RequestOptions;
+import io.github.quorate.client.internal.proto.CommonProto.SessionCredential;
+import io.github.quorate.client.internal.proto.ZnodeProto.StreamTreeRequest;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -30,6 +33,11 @@ class IdleConnectionIT {
   private Connection idle;
 
   private void callAndPause(Duration connectTimeout) throws Exception {
+    call(connectTimeout);
+    pause();
+  }
+
+  private void call(Duration connectTimeout) throws Exception {
     server = new FakeServer(List.of(), channels);
     proxy = new ThrottlingProxy(server.address().port());
     transport =
@@ -47,6 +55,9 @@ class IdleConnectionIT {
                 StartRules.DEFAULT));
     create(transport).get();
     idle = connection();
+  }
+
+  private static void pause() throws InterruptedException {
     Thread.sleep(IdleCheck.IDLE_AFTER.toMillis() + 100);
   }
 
@@ -113,6 +124,54 @@ class IdleConnectionIT {
     CompletableFuture<String> write = create(transport);
     until(() -> proxy.connections.get() == 2);
     return write;
+  }
+
+  @Test
+  void writeOfASessionKeepsItsConnection() throws Exception {
+    callAndPause(LONG);
+    proxy.isPaused = number -> number == 1;
+    assertOutlastsCheck(create(ofSession()));
+    assertEquals(1, proxy.connections.get());
+  }
+
+  @Test
+  void writeWithoutARequestIdKeepsItsConnection() throws Exception {
+    callAndPause(LONG);
+    proxy.isPaused = number -> number == 1;
+    assertOutlastsCheck(create(new Calls(transport).withIds(null)));
+  }
+
+  @Test
+  void writeOfASessionEndsARunningCheck() throws Exception {
+    var unused = awaitThrowawayConnection();
+    CompletableFuture<String> write = create(ofSession());
+    proxy.isPaused = number -> number == 1;
+    assertOutlastsCheck(write);
+  }
+
+  @Test
+  void treeInProgressKeepsItsConnection() throws Exception {
+    call(LONG);
+    proxy.isPaused = number -> number == 1;
+    var request = StreamTreeRequest.getDefaultInstance();
+    var unused = new Calls(transport).collect(Rpc.STREAM_TREE, options -> request, List::size);
+    pause();
+    assertOutlastsCheck(create(transport));
+  }
+
+  private Calls ofSession() {
+    var session = SessionCredential.newBuilder().setSessionId(7);
+    return new Calls(transport)
+        .withOptions(RequestOptions.newBuilder().setSession(session).build())
+        .withIds(RequestIds.forSession());
+  }
+
+  /** Lets the paused server continue only after a check would have closed its connection. */
+  private void assertOutlastsCheck(CompletableFuture<String> write) throws Exception {
+    Thread.sleep(AFTER_CHECK.toMillis());
+    proxy.isPaused = number -> false;
+    assertEquals(FakeChannels.PATH, write.get());
+    assertSame(idle, connection());
   }
 
   /** The upload takes 7 s, and the server opens its window only for the whole request. */
