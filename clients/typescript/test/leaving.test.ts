@@ -10,6 +10,7 @@ import { setImmediate } from "node:timers/promises";
 import { Code } from "@connectrpc/connect";
 
 import { Calls } from "../src/calls.js";
+import type { ZnodeClient } from "../src/client.js";
 import { now } from "../src/clock.js";
 import type { QuorateError } from "../src/errors.js";
 import { ErrorReason } from "../src/proto/quorate/v1/common_pb.js";
@@ -409,14 +410,20 @@ test("long-lived streams stay at the server of a Channel that is unavailable", a
   assert.deepEqual(await reopened(), []);
 });
 
-test("a stream that is unavailable ends no other stream", async (context) => {
-  const { peer, client, pass, read, faulty, reopened } = await startStreams(context);
-  await Promise.all([answerAs(2, faulty), read]);
+/** Starts a tree, and returns its unanswered stream. */
+async function openTree(peer: Peer, client: ZnodeClient): Promise<ServerHttp2Stream> {
   const { onRpc } = peer;
   const opened = new Promise<ServerHttp2Stream>((resolve) => (peer.onRpc = resolve));
   client.tree("/a", A_MINUTE).next().catch(ignore);
   const tree = await opened;
   peer.onRpc = onRpc;
+  return tree;
+}
+
+test("a stream that is unavailable ends no other stream", async (context) => {
+  const { peer, client, pass, read, faulty, reopened } = await startStreams(context);
+  await Promise.all([answerAs(2, faulty), read]);
+  const tree = await openTree(peer, client);
   tree.resume().respond({ "content-type": "application/grpc" }, { waitForTrailers: true });
   tree.on("wantTrailers", () => tree.sendTrailers(trailersOf(status(Code.Unavailable, "UNAVAILABLE"))));
   await pass(0);
@@ -454,11 +461,7 @@ test("a stream that stalls without a header ends no other stream", async (contex
 test("a stream that a proxy resets ends no other stream", async (context) => {
   const { peer, client, pass, read, faulty, reopened } = await startStreams(context);
   await Promise.all([answerAs(2, faulty), read]);
-  const { onRpc } = peer;
-  const opened = new Promise<ServerHttp2Stream>((resolve) => (peer.onRpc = resolve));
-  client.tree("/a", A_MINUTE).next().catch(ignore);
-  const tree = await opened;
-  peer.onRpc = onRpc;
+  const tree = await openTree(peer, client);
   tree.resume().respond({ "content-type": "application/grpc" });
   tree.write(encode(StreamTreeResponseSchema, { header: { ...header(1n), serverId: 2 } }));
   await pass(0);
