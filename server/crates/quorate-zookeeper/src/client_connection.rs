@@ -330,11 +330,13 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
 
     /// Notices when a client disconnects while its requests wait for long, because of the rate limits of a tenant, or
     /// of a disk that hangs. Without this check, the waiting requests would keep the session of the disconnected client
-    /// alive, and its connection would count among those of its address.
+    /// alive, and its connection would count among those of its address. While the client has replies to read, its
+    /// further bytes also show that it runs: see [`delay`].
     fn read_ahead(&mut self, read: &mut [u8], cx: &mut Context<'_>) -> Outcome {
         let now_ms = self.api.handles.published.now_ms();
         let is_old = |first: &PendingRequest| now_ms >= first.received_ms + READ_AHEAD_MS;
-        let is_delayed = !self.sender.is_idle() || self.pending.front().is_some_and(is_old);
+        let has_backlog = self.unsent.backlog_bytes() > 0;
+        let is_delayed = has_backlog || !self.sender.is_idle() || self.pending.front().is_some_and(is_old);
         while is_delayed && !self.is_closing {
             if self.received.poll_read_small(&mut self.io, read, cx)?.is_pending() {
                 break;

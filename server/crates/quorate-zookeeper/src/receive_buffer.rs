@@ -9,7 +9,9 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
 use bytes::{Bytes, BytesMut};
+use quorate_jute::OpCode;
 use quorate_jute::frame::{self, BadLength};
+use quorate_jute::request::PING_XID;
 use quorate_net::flow::{Account, Backlog, Direction, Reservation, UNMETERED_BYTES};
 use quorate_types::Tag;
 use tokio::io::{AsyncRead, ReadBuf};
@@ -23,6 +25,9 @@ pub(super) const BATCH_MAX: usize = 1_024;
 /// The batches of a connection that the replica may not have begun: one in the inbox, and one that waits for the inbox.
 const UNBEGUN_BATCHES_MAX: usize = 2;
 
+/// A ping, as all clients send it: its length, its xid and its opcode.
+const PING: &[u8] = [8_i32.to_be_bytes(), PING_XID.to_be_bytes(), (OpCode::Ping as i32).to_be_bytes()].as_flattened();
+
 pub(super) struct ReceiveBuffer {
     /// Usually an incomplete message.
     bytes: BytesMut,
@@ -34,6 +39,10 @@ pub(super) struct ReceiveBuffer {
     reservation: Option<Reservation>,
     /// Of the large requests that have no reply yet.
     unanswered: VecDeque<(Tag, Reservation)>,
+    has_progress: bool,
+    has_pinged: bool,
+    /// The last read of small messages has stopped because the socket had no more bytes.
+    has_room: bool,
 }
 
 impl ReceiveBuffer {
@@ -48,6 +57,9 @@ impl ReceiveBuffer {
             wait,
             reservation: None,
             unanswered: VecDeque::new(),
+            has_progress: false,
+            has_pinged: false,
+            has_room: false,
         }
     }
 
@@ -57,6 +69,16 @@ impl ReceiveBuffer {
 
     pub(super) fn has_large_requests(&self) -> bool {
         !self.unanswered.is_empty()
+    }
+
+    /// Returns whether bytes have arrived since the last call.
+    pub(super) fn take_progress(&mut self) -> bool {
+        std::mem::take(&mut self.has_progress)
+    }
+
+    /// Whether the client has sent a ping before, and the next one could be read without processing any request.
+    pub(super) fn expects_pings(&self) -> bool {
+        self.has_pinged && self.has_room
     }
 
     /// Reads more bytes, through `scratch`. Call it only when there is no complete message.
@@ -89,6 +111,7 @@ impl ReceiveBuffer {
         cx: &mut Context<'_>,
     ) -> Poll<io::Result<()>> {
         let (before, mut next) = (self.bytes.len(), 0);
+        self.has_room = false;
         while self.bytes.len() < READ_BYTES {
             while let Some(bytes @ ..=UNMETERED_BYTES) = self.size_at(next) {
                 next += bytes;
@@ -101,7 +124,10 @@ impl ReceiveBuffer {
                 Poll::Ready(Ok(read)) if read == wanted => {}
                 // The messages before the end of a connection are processed. The next read finds that end again.
                 Poll::Ready(Err(error)) if self.bytes.len() == before => return Poll::Ready(Err(error)),
-                Poll::Ready(_) | Poll::Pending => break,
+                Poll::Ready(_) | Poll::Pending => {
+                    self.has_room = true;
+                    break;
+                }
             }
         }
         if self.bytes.len() > before { Poll::Ready(Ok(())) } else { Poll::Pending }
@@ -117,6 +143,8 @@ impl ReceiveBuffer {
         let mut buffer = ReadBuf::new(scratch);
         ready!(Pin::new(io).poll_read(cx, &mut buffer))?;
         self.bytes.extend_from_slice(buffer.filled());
+        self.has_progress = true;
+        self.has_pinged |= self.bytes.ends_with(PING);
         Poll::Ready(match buffer.filled().len() {
             0 => Err(io::ErrorKind::UnexpectedEof.into()),
             read => Ok(read),

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use quorate_client::Client;
+use quorate_jute::request::PING_XID;
 use quorate_jute::{Create, OpCode, Request};
 use quorate_tests::harness::zookeeper::{Connection, OPEN_ACL, create_flags};
 use quorate_tests::harness::{Server, ServerOptions, WAIT_MAX, strict, wait};
@@ -62,6 +63,19 @@ fn push_reads(connection: &mut Connection<Socket>, count: i32) {
     }
 }
 
+async fn ping(connection: &mut Connection<Socket>) {
+    connection.push(PING_XID, &Request::Ping);
+    connection.flush().await.unwrap();
+}
+
+/// Reads replies for this time.
+async fn read_for(connection: &mut Connection<Socket>, duration: Duration) {
+    let began = Instant::now();
+    while began.elapsed() < duration {
+        assert!(wait::on("a reply", connection.message()).await.unwrap().is_some());
+    }
+}
+
 #[tokio::test]
 async fn strict_client_may_pause_for_less_than_its_timeout() {
     let arguments = format!("--zookeeper-tick-ms 5000 --read-timeout-ms {}", sized(1_000, 30_000));
@@ -113,4 +127,43 @@ async fn slow_reader_of_many_small_replies_keeps_its_session() {
         assert!(wait::on("a reply", slow.message()).await.unwrap().is_some());
     }
     assert!(stage.exists("/slow").await);
+}
+
+#[tokio::test]
+async fn strict_client_that_stops_pinging_loses_its_session_although_a_proxy_takes_its_replies() {
+    let timeout = Duration::from_secs(8);
+    let mut stage = Stage::new("", 2_000).await;
+    let mut client = stage.connect(Link::Thin(60_000), timeout, "/client").await;
+    // The first 1,024 replies take 35 s.
+    push_reads(&mut client, 3_000);
+    client.flush().await.unwrap();
+    for _ in 0..4 {
+        read_for(&mut client, timeout / 3).await;
+        ping(&mut client).await;
+    }
+    assert!(stage.exists("/client").await);
+
+    let frozen_at = Instant::now();
+    let _silent = stage.connect(Link::Fast, timeout * 7 / 4, "/silent").await;
+    stage.links.spawn(async move { while let Ok(Some(_)) = client.message().await {} });
+    wait::until("the end of the frozen session", async || !stage.exists("/client").await).await;
+    assert!(stage.exists("/silent").await, "the frozen session has lasted for {:?}", frozen_at.elapsed());
+    strict::at_most("life of a frozen session of 8 s", frozen_at.elapsed(), timeout * 12 / 10);
+}
+
+#[tokio::test]
+async fn slow_reader_that_has_pinged_keeps_its_session_while_it_cannot_be_heard() {
+    let timeout = Duration::from_secs(8);
+    // kazoo sends nothing while it reads one reply. And no ping gets past more requests than the server reads ahead.
+    let cases = [(LARGE_BYTES, 3_000), (2_000, 8_000)].map(async |(value_bytes, requests)| {
+        let mut stage = Stage::new("", value_bytes).await;
+        let mut slow = stage.connect(Link::Thin(60_000), timeout, "/slow").await;
+        ping(&mut slow).await;
+        slow.message().await.unwrap().unwrap();
+        push_reads(&mut slow, requests);
+        slow.flush().await.unwrap();
+        read_for(&mut slow, timeout * 3 / 2).await;
+        assert!(stage.exists("/slow").await, "{requests} requests");
+    });
+    futures_util::future::join_all(cases).await;
 }

@@ -6,6 +6,9 @@
 //!
 //! Only a delay that the server causes is a grace period. While the server waits for the client to read, it pings only
 //! when the client has just taken bytes. So a frozen client loses its session, and its locks, after one timeout.
+//!
+//! At the far end of a slow link, a proxy can go on taking bytes for a frozen client. So a client whose pings the server
+//! would see also has to send something.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -24,10 +27,15 @@ use crate::output::Output;
 /// When a delay begins, the client's last packet can be a third of its timeout old. So less than a third is left.
 const PINGS_PER_TIMEOUT: u32 = 4;
 
+/// Limits the pings for bytes of the client. A session outlasts its timeout by at most this part.
+const ARRIVAL_PINGS_PER_TIMEOUT: u32 = 20;
+
 pub(super) struct Delay {
     /// The first pending request, and since when it is the first.
     first: (u64, Instant),
     next_ping: Pin<Box<Sleep>>,
+    /// Bytes of the client have arrived since the last ping.
+    has_arrivals: bool,
     /// Tells whether the session was extended.
     ping: Option<BoxFuture<'static, bool>>,
 }
@@ -53,9 +61,24 @@ impl<I> ClientConnection<I> {
         self.delay.as_ref().is_some_and(|delay| self.is_unread() && self.is_grace_period(delay))
     }
 
+    /// Whether to ping for a client that has just taken bytes.
+    fn is_ping_due(&self, delay: &Delay, now: Instant) -> bool {
+        let interval = self.session.timeout / PINGS_PER_TIMEOUT;
+        let pinged_at = delay.next_ping.deadline() - interval;
+        if delay.has_arrivals {
+            return now >= pinged_at + self.session.timeout / ARRIVAL_PINGS_PER_TIMEOUT;
+        }
+        let is_reading_ahead = !self.outgoing.is_empty();
+        // kazoo sends nothing while it reads one reply.
+        let is_long_reply = now >= delay.first.1 + interval;
+        let should_be_heard = is_reading_ahead && self.received.expects_pings() && !is_long_reply;
+        !should_be_heard && now >= pinged_at + interval
+    }
+
     /// Begins, continues or ends the delay. Adds to `output` only if all earlier output is written.
     pub(super) fn poll_delay(&mut self, output: &mut Output, cx: &mut Context<'_>) {
         let is_reading = self.unsent.take_progress();
+        let has_arrivals = self.received.take_progress();
         let is_delayed = self.is_unread() || self.received.has_large_requests();
         // The delay of a full connection goes on between two batches of replies, or its timer would never fire.
         let has_ended = !is_delayed && !self.is_full();
@@ -67,15 +90,22 @@ impl<I> ClientConnection<I> {
         }
         let (now, interval) = (Instant::now(), self.session.timeout / PINGS_PER_TIMEOUT);
         let first = (self.first_tag, now);
-        let begin = || Box::new(Delay { first, next_ping: Box::pin(tokio::time::sleep(interval)), ping: None });
+        let begin = || {
+            let next_ping = Box::pin(tokio::time::sleep(interval));
+            Box::new(Delay { first, next_ping, has_arrivals: false, ping: None })
+        };
         let mut delay = self.delay.take().unwrap_or_else(begin);
         if delay.first.0 != self.first_tag {
             delay.first = first;
         }
+        delay.has_arrivals |= has_arrivals;
         let waited = now - delay.first.1;
-        let may_ping = is_reading || is_delayed && self.is_grace_period(&delay);
-        if may_ping && delay.next_ping.as_mut().poll(cx).is_ready() {
+        let is_grace_period = is_delayed && self.is_grace_period(&delay);
+        if is_reading && self.is_ping_due(&delay, now)
+            || is_grace_period && delay.next_ping.as_mut().poll(cx).is_ready()
+        {
             delay.next_ping.as_mut().reset(now + interval);
+            delay.has_arrivals = false;
             delay.ping.get_or_insert_with(|| self.ping());
             // The next call polls the new time.
             cx.waker().wake_by_ref();
