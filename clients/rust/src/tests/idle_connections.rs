@@ -75,6 +75,14 @@ async fn unrepeatable_write_survives_a_pause_although_a_balancer_has_other_serve
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn download_survives_a_pause_although_a_balancer_has_other_servers() {
+    let fake = FakeEnsemble::default();
+    let client = builder_with_pauses(&fake, 4_000, 0).build();
+    let _tree = client.stream_tree("/").await.expect("started");
+    write_during_pause(&fake, &client).await;
+}
+
 async fn write_during_pause(fake: &FakeEnsemble, client: &Client) {
     client.set("/a", "").await.expect("connected");
     sleep(PAUSE_AFTER + Duration::from_millis(1)).await;

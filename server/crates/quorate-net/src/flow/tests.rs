@@ -95,6 +95,22 @@ async fn evictions_at(rate: usize, account: &Account, direction: Direction) -> [
 }
 
 #[tokio::test(start_paused = true)]
+async fn paused_reader_gives_up_only_a_place_of_its_own_kind_and_tenant() {
+    let flow = start();
+    let shop = TenantName::new("shop").unwrap();
+    let bank = TenantName::new("bank").unwrap();
+    let reader = flow.open(None, drop);
+    reader.enter_tenant(&shop);
+    reader.hold_place(StreamKind::Subscriber, None);
+    let _backlog = large_backlog(&reader, Outbound);
+    assert!(!flow.free_place(&shop, StreamKind::Subscriber));
+    sleep(2 * flow.read_timeout()).await;
+    assert!(!flow.free_place(&shop, StreamKind::Ordinary));
+    assert!(!flow.free_place(&bank, StreamKind::Subscriber));
+    assert!(flow.free_place(&shop, StreamKind::Subscriber));
+}
+
+#[tokio::test(start_paused = true)]
 async fn holder_of_a_request_has_to_read() {
     for (rate, stalled) in [(1_000, 1), (10_000, 0)] {
         let holder = start().open(None, drop);
