@@ -251,3 +251,30 @@ func checkStreamsAtSecond(t *testing.T, expected int32, fail func(client *Client
 	expectCount(t, "keep-alives", &server.keepAlives, expected)
 	expectCount(t, "trees in progress", &trees, 1)
 }
+
+func TestChannelLeavesTheServerOfAStalledKeepAlive(t *testing.T) {
+	for keeper, channels := range map[uint32]int32{1: 3, 2: 2} {
+		var streams [3]atomic.Int32
+		server := &fakeServer{get: echoPath, watch: watchesAt(&streams, nil)}
+		server.keepAlive = func() (*quoratepb.KeepAliveResponse, error) {
+			if server.keepAlives.Load() == 2 {
+				time.Sleep(4 * time.Second)
+			}
+			state := quoratepb.SessionState_SESSION_STATE_ALIVE
+			return &quoratepb.KeepAliveResponse{Header: headerOf(keeper), State: state}, nil
+		}
+		inMemory(t, server, Config{}, func(t *testing.T, client *Client, network *fakeNetwork) {
+			if _, err := client.OpenSession(t.Context(), 9*time.Second); err != nil {
+				t.Fatal(err)
+			}
+			startWatches(t, client, "/2")
+			time.Sleep(5 * time.Second)
+			// The Channels reach server 1.
+			mustGet(t, client, "/a")
+			time.Sleep(2 * time.Second)
+			mustGet(t, client, "/a")
+			expectCount(t, "Channels", &server.channels, channels)
+			expectCount(t, "sockets", &network.dialed, 1)
+		})
+	}
+}

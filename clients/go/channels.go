@@ -180,6 +180,18 @@ func (cs *channels) retire(call *channelCall) (serverID uint32) {
 	return call.stream.serverID
 }
 
+// retireAt retires the streams whose last header has named this server.
+func (cs *channels) retireAt(serverID uint32) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	for kind := range cs.byKind {
+		if s := cs.byKind[kind].stream; s != nil && s.serverID == serverID {
+			s.isRetired = true
+		}
+	}
+	cs.advance()
+}
+
 // useUnaryCalls gives up Channels until a probe has its reply. Calls that were sent still get their replies.
 func (cs *channels) useUnaryCalls(cause error) {
 	cs.log.Debug("no Channel, using unary calls", "error", cause)

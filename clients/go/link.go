@@ -211,15 +211,15 @@ func (l *link) forgetStream(s *stream) {
 	delete(s.connection.resumable, s)
 }
 
-// endStreamsAt ends the resumable streams at a server that has stalled, if the connection is balanced and stays. A
-// quiet watch would take long to notice the fault by itself. serverID is 0 if it is unknown.
+// endStreamsAt ends the resumable streams and retires the Channels at a server that has stalled, if the connection is
+// balanced and stays. A quiet stream would take long to notice the fault by itself. serverID is 0 if it is unknown.
 //
 // An error is no reason for this: a healthy follower replies UNAVAILABLE during an election, and the proxy could move
 // its streams to the leader that hangs.
 func (l *link) endStreamsAt(c *connection, serverID uint32) {
 	l.mu.Lock()
-	defer l.mu.Unlock()
 	if serverID == 0 || !c.isBalanced || l.current != c {
+		l.mu.Unlock()
 		return
 	}
 	for s, id := range c.resumable {
@@ -227,6 +227,8 @@ func (l *link) endStreamsAt(c *connection, serverID uint32) {
 			s.cancel(errGivenUp)
 		}
 	}
+	l.mu.Unlock()
+	c.channels.retireAt(serverID)
 }
 
 // isBalanced tells whether the streams of a connection go to different servers.

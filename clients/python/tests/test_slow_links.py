@@ -649,6 +649,29 @@ def test_streams_except_trees_leave_a_server_that_is_given_up_and_keep_the_conne
     assert second_znode.result(WAIT_MAX).path == "/a"
 
 
+@pytest.mark.usefixtures("patient_streams")
+@pytest.mark.parametrize(("given_up", "is_kept"), [(2, True), (3, False)])
+def test_channel_leaves_a_server_that_is_given_up(server, client, large_pool, given_up, is_kept):
+    peer = start_streams(server, client, large_pool)
+    reading = large_pool.submit(client.get, "/a")
+    first_id = answer_as(3, peer, get={})
+    reading.result(WAIT_MAX)
+    connection_of(client).servers.give_up(given_up)
+    large_pool.submit(client.get, "/a")
+    assert (answer_as(1, peer, get={}) == first_id) == is_kept
+
+
+@pytest.mark.usefixtures("patient_streams")
+def test_watch_has_the_stall_timeout_to_start_on_a_balanced_connection(server, client, large_pool):
+    peer = start_streams(server, client, large_pool)
+    connection_of(client).servers.served_at = math.inf  # as if server 1 replied all the time
+    large_pool.submit(next, client.watch("/unanswered"))
+    peer.request(messages.WATCH)
+    peer.wait_until(lambda: peer.count(messages.WATCH), STEP)
+    assert peer.request(messages.WATCH)[1].create.path == "/unanswered"
+    assert peer.count(messages.WATCH) == 0
+
+
 def test_balanced_connection_is_left_if_none_of_its_servers_serves(server, client, pool):
     reading = pool.submit(client.get, "/a")
     peer = server.accept()

@@ -94,6 +94,8 @@ pub(crate) struct Connection {
     retired: watch::Sender<bool>,
     /// Set when the reason is that the server has stopped replying.
     abandoned: watch::Sender<bool>,
+    /// The id of the last server that has stalled on a Channel while the connection stayed.
+    stalled_server: watch::Sender<u32>,
     response_check: ResponseCheck,
     /// Set when a proxy has not passed a Channel on.
     needs_unary_calls: AtomicBool,
@@ -141,6 +143,7 @@ impl Connection {
             servers: Mutex::default(),
             retired: watch::Sender::new(false),
             abandoned: watch::Sender::new(false),
+            stalled_server: watch::Sender::new(0),
             response_check: ResponseCheck::default(),
             needs_unary_calls: AtomicBool::new(false),
             has_opened_channel: AtomicBool::new(false),
@@ -288,6 +291,12 @@ impl Connection {
     /// Returns when the connection is retired because its server has stopped replying.
     pub(crate) async fn abandoned(&self) {
         let _ = self.abandoned.subscribe().wait_for(|abandoned| *abandoned).await;
+    }
+
+    /// Returns when a server for which `is_own` holds is next [given up](ConnectionManager::give_up_server).
+    pub(crate) async fn given_up(&self, is_own: impl Fn(u32) -> bool) {
+        let mut stalled = self.stalled_server.subscribe();
+        while stalled.changed().await.is_ok() && !is_own(*stalled.borrow_and_update()) {}
     }
 
     /// Returns whether the server replies soon that it accepts writes. `false` for a retired connection.
@@ -483,6 +492,15 @@ impl ConnectionManager {
     pub(crate) fn abandon(&self, connection: &Arc<Connection>) {
         self.retire(connection);
         connection.abandoned.send_replace(true);
+    }
+
+    /// Ends the other Channels at a server that has stalled, on a connection that stays. An idle one would cost its
+    /// next call the stall timeout. They may be in order if one of several callers is slow, or if a slow transfer moves.
+    pub(crate) fn give_up_server(&self, connection: &Connection, server_id: u32) {
+        let has_several_callers = self.has_several_callers.load(Ordering::Relaxed);
+        if server_id != 0 && !has_several_callers && !connection.transfers.has_moved_within(self.stall_timeout) {
+            connection.stalled_server.send_replace(server_id);
+        }
     }
 
     /// Stops using the connection. The next call dials the next address.

@@ -20,6 +20,8 @@ export interface ResumableStream {
 export class ReplyingServers {
   /** Each one has to leave the set at its end. */
   readonly resumable = new Set<ResumableStream>();
+  /** Gets the id of a server that has stalled, so that calls can leave it, too. */
+  onStall?: (serverId: number) => void;
   /** The server of the first reply; 0 before that. */
   #firstId = 0;
   #isBalanced = false;
@@ -38,10 +40,11 @@ export class ReplyingServers {
     if (showsProgress && role !== Role.LOOKING) this.#servedAt = now;
   }
 
-  /** Ends the resumable streams of a server that has stalled. The id 0 names no server. */
+  /** Ends the resumable streams and the Channels of a server that has stalled. The id 0 names no server. */
   endStreamsOf(serverId: number): void {
     if (!this.#isBalanced || serverId === 0) return;
     for (const stream of this.resumable) if (stream.serverId === serverId) stream.end();
+    this.onStall?.(serverId);
   }
 
   /** Whether a new stream can reach a server that has served within this time. */

@@ -59,6 +59,8 @@ export interface StreamOptions<I extends DescMessage, O extends DescMessage, T> 
   check?: ReplyCheck<MessageShape<O>>;
   /** Whether the stream uses the second connection for keep-alives. */
   usesSpare?: boolean;
+  /** On a balanced connection, the limit of the silence before the first reply, if it is shorter. */
+  balancedStartMs?: number;
   /** See `ConnectionManager.leaveServer`. */
   servedWithinMs?: number;
 }
@@ -82,16 +84,17 @@ export async function* openStream<I extends DescMessage, O extends DescMessage, 
     end: () =>
       failure.abort((givenUp ??= new QuorateError("CONNECTION_LOST", "the server has stalled on another stream"))),
   };
-  const limits = {
+  const limitsOf = (maxMs: number) => ({
     signals: [signal, failure.signal],
-    timeoutMs: waitMs + silenceMaxMs,
-    extensionMs: (due: number) => connection!.transfers.extensionMs(due, silenceMaxMs),
+    timeoutMs: waitMs + maxMs,
+    extensionMs: (due: number) => connection!.transfers.extensionMs(due, maxMs),
     timeoutError: () => {
       isSilent = true;
-      const message = `the server has sent nothing for ${waitMs + silenceMaxMs} ms${silenceAdvice}`;
+      const message = `the server has sent nothing for ${waitMs + maxMs} ms${silenceAdvice}`;
       return new QuorateError("CONNECTION_LOST", message);
     },
-  };
+  });
+  let limits = limitsOf(silenceMaxMs);
   let status: ConnectError | undefined;
   const receive = <R>(next: () => Promise<R>) =>
     runWithin(limits, (signal) => unlessAborted(next(), signal)).catch((failure: unknown) => {
@@ -104,6 +107,7 @@ export async function* openStream<I extends DescMessage, O extends DescMessage, 
     const { address, transport, transfers } = connection;
     onConnection?.(transfers);
     if (options.isResumable) connection.servers?.resumable.add(own);
+    if (connection.servers?.isBalanced) limits = limitsOf(Math.min(options.balancedStartMs ?? Infinity, silenceMaxMs));
     const fail = (error: QuorateError) => failure.abort(error);
     // The transport would report an invalid request as a failure of the connection.
     const checked = async function* (token: string | undefined) {
@@ -129,7 +133,7 @@ export async function* openStream<I extends DescMessage, O extends DescMessage, 
     silence?.onRequest(performance.now());
     const opening = credentials.authorize(address, signal, open);
     const { replies, first } = await opening.finally(() => silence?.onEnd(performance.now()));
-    if (isQuiet) limits.timeoutMs = Infinity;
+    limits = limitsOf(isQuiet ? Infinity : silenceMaxMs);
     const timeSlice = new TimeSlice();
     for (let reply = first; !reply.done; reply = await receive(() => replies.next())) {
       const { header } = reply.value as Reply;

@@ -51,6 +51,7 @@ export const openWatch: OpenWatch = async function* (core, cursor, options) {
     yield* openStream(core, WatchService.method.watch, {
       ...options,
       isResumable: true,
+      balancedStartMs: core.stallTimeoutMs,
       requests: async function* ({ token, signal }) {
         yield { action: { case: "create" as const, value: cursor.request(core.freshness.bound) } };
         for await (const newer of core.credentials.renewals(token, signal)) {

@@ -445,6 +445,35 @@ test("long-lived streams leave the server of a keep-alive that has stalled", asy
   assert.deepEqual(await reopened(), LONG_LIVED);
 });
 
+test("a call leaves the server of a keep-alive that has stalled", async (context) => {
+  const { peer, client, pass, read, faulty } = await startStreams(context, 6_000);
+  await Promise.all([answerAs(2, faulty), read]);
+  await pass(1_000);
+  await pass(1_000);
+  await pass(1_000);
+  const laterRead = client.get("/a");
+  await client.set("/a", "");
+  await pass(1_000);
+  await Promise.all([laterRead, faulty.ended]);
+  assert.equal(peer.counts.connections, 1);
+  assert.equal(peer.counts.channels, 3);
+});
+
+test("on a balanced connection, a watch has the stall timeout to start", async (context) => {
+  const { peer, client, pass, read, faulty, reopened } = await startStreams(context);
+  await Promise.all([answerAs(2, faulty), read]);
+  const { onRpc } = peer;
+  peer.onRpc = () => (peer.onRpc = onRpc);
+  client.watch("/c").next().catch(ignore);
+  await until(() => peer.onRpc === onRpc);
+  await pass(2_000);
+  await client.set("/a", "");
+  await pass(1_400);
+  assert.deepEqual(await reopened(), ["Watch"]);
+  await pass(3_400);
+  assert.deepEqual(await reopened(), ["Watch"]);
+});
+
 test("a stream that stalls without a header ends no other stream", async (context) => {
   const { peer, client, pass, read, faulty, reopened } = await startStreams(context);
   await Promise.all([answerAs(2, faulty), read]);

@@ -45,6 +45,11 @@ class Stream:
         """Time in seconds since a caller began to wait for the next message, even if that caller was cancelled."""
         return 0 if self._message is None else time.monotonic() - self._awaited_since
 
+    @property
+    def may_have_met_faulty_server(self) -> bool:
+        """Whether no server has replied yet, behind a proxy that can pass another stream to another server."""
+        return self._server_id == 0 and self._connection.servers.is_balanced
+
     @classmethod
     async def open(
         cls,

@@ -38,6 +38,29 @@ async fn only_the_channel_of_a_faulty_server_is_replaced() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn call_leaves_the_server_of_a_session_that_has_stalled() {
+    let fake = FakeEnsemble::default();
+    let client = fake.builder().request_timeout(Duration::from_secs(60)).build();
+    client.set("/a", "").await.expect("written");
+    fake.state.lock().routes.extend([3, 3]);
+    client.get("/a").await.expect("server 3 replies");
+    let _session = client.open_session(Duration::from_secs(10)).await.expect("opened");
+    sleep(Duration::from_secs(1)).await;
+    fake.state.lock().frozen.insert(3);
+    let writing = async {
+        loop {
+            client.set("/a", "").await.expect("server 1 replies");
+            sleep(Duration::from_secs(1)).await;
+        }
+    };
+    tokio::select! {
+        read = client.get("/a").timeout(Duration::from_secs(10)) => drop(read.expect("server 1 replies")),
+        () = writing => {}
+    }
+    assert_eq!(fake.state.lock().connections, 1);
+}
+
+#[tokio::test(start_paused = true)]
 async fn new_channel_that_reaches_the_frozen_server_again_is_replaced_soon() {
     let fake = FakeEnsemble::default();
     fake.state.lock().has_proxy = true;

@@ -146,6 +146,14 @@ export class Channel implements AttemptQueue {
     }
   }
 
+  /** Gives up the stream if it has reached this server, which has stalled on another. A slow transfer may finish. */
+  leaveServer(serverId: number): void {
+    if (serverId !== this.#serverId || this.hasEnded || !this.owner.isOpen()) return;
+    if (!this.owner.transfers.hasMovedWithin(this.#stallTimeoutMs)) return this.replace();
+    this.#state = "retired";
+    this.#scheduleFlush();
+  }
+
   cancelIfOverdue(): void {
     if (this.#state !== "overdue") return;
     this.#state = "ended";

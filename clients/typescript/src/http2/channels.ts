@@ -24,7 +24,11 @@ export class Channels implements ChannelOwner {
     private readonly session: GrpcSession,
     readonly freshness: Freshness,
     readonly servers: ReplyingServers,
-  ) {}
+  ) {
+    servers.onStall = (serverId) => {
+      for (const channel of this.#channels.values()) channel.leaveServer(serverId);
+    };
+  }
 
   get transfers(): TransferProgress {
     return this.session.transfers;

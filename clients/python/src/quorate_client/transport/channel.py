@@ -7,6 +7,7 @@ import time
 from operator import attrgetter
 
 from quorate_client.errors import QuorateError, from_message, from_status
+from quorate_client.future import Future
 from quorate_client.messages import CHANNEL, ROLE_LOOKING, Message, Metadata, enum_name
 from quorate_client.observed_state import ObservedState
 from quorate_client.transport.call import Call
@@ -48,6 +49,8 @@ class Channel:
         self.reply_due = math.inf
         """The time by which the next reply has to come, while one is owed, even if no caller waits for it any more."""
         self.server_id = 0
+        self.given_up: Future[None] = Future()
+        """Done when the server has stalled on any stream of a balanced connection."""
         """That in the last header; 0 before the first."""
         self.metadata = metadata
         self._transfers = link.transfers
@@ -106,8 +109,7 @@ class Channel:
             if response.HasField("header"):
                 # Before any caller continues, so that its next read has this state as `min_zxid`.
                 self._observed.record(header, max([0, *map(_zxid_of, replies)]))
-                self.server_id = header.server_id
-                self._servers.record_id(header.server_id)
+                self._record_server(header.server_id)
             now = time.monotonic()
             if replies:
                 # Also before any caller continues, or its next call could find the Channel overdue.
@@ -145,6 +147,12 @@ class Channel:
             else:
                 call.set_exception(from_status(status, self._observed))
         self._calls.clear()
+
+    def _record_server(self, server_id: int) -> None:
+        if server_id != self.server_id:
+            self.server_id = server_id
+            self.given_up = self._servers.given_up(server_id)
+            self._servers.record_id(server_id)
 
     def _admit(self, call: Call) -> bool:
         """Returns whether the call can be sent now. Retires the Channel if the call needs another one."""

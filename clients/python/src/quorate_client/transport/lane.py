@@ -111,7 +111,7 @@ class Lane:
             return
         if channel.is_confirmed and not was_confirmed:
             self._fallback.is_active = False
-        if not self._link.is_usable:
+        if not self._link.is_usable or channel.given_up.is_done:
             channel.is_retired = True
         elif self._waiting and channel.is_confirmed and not self._fallback.is_active:
             channel.send(self._waiting)

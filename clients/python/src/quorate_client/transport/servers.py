@@ -33,7 +33,7 @@ class Servers:
         return self._given_up.setdefault(server_id, Future())
 
     def give_up(self, server_id: int) -> None:
-        """Ends the resumable streams at a server that has stalled. For any thread.
+        """Ends the resumable streams and retires the Channels at a server that has stalled. For any thread.
 
         A quiet watch would take long to notice the fault by itself. `server_id` is 0 if it is unknown.
 

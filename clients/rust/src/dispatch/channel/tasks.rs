@@ -1,7 +1,7 @@
 //! The tasks of a Channel: one keeps a stream open and dispatches its replies, the other fails calls that time out.
 
 use std::pin::pin;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Weak};
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -157,6 +157,8 @@ enum StreamEnd {
     Lost(Error),
     /// The server has owed a reply and sent nothing for the stall timeout.
     Stalled,
+    /// The server has stalled on another Channel of a balanced connection.
+    GivenUp,
     /// The server cannot serve, and has answered all calls. The next stream may reach another server.
     Drained,
     /// A proxy did not pass the stream on.
@@ -178,6 +180,8 @@ async fn run_stream(
     let needs_unary_calls = connection.needs_unary_calls();
     let mut outgoing =
         Outgoing { shared: Arc::clone(shared), connection: Arc::downgrade(connection), stream, is_first_message: true };
+    // Of the last message.
+    let server_id = AtomicU32::new(0);
     let exchange = async {
         if needs_unary_calls {
             shared.state.lock().set_refusal(None);
@@ -215,6 +219,9 @@ async fn run_stream(
         let mut deferred = Deferred::default();
         while let Some(message) = incoming.message().await? {
             *has_received = true;
+            if let Some(header) = &message.header {
+                server_id.store(header.server_id, Ordering::Relaxed);
+            }
             if let Some(end) = dispatch(shared, connection, message, &mut deferred) {
                 return Ok(end);
             }
@@ -222,6 +229,7 @@ async fn run_stream(
         Ok::<_, Error>(StreamEnd::Finished)
     };
     let mut exchange = pin!(exchange);
+    let mut given_up = pin!(connection.given_up(|id| id == server_id.load(Ordering::Relaxed)));
     let error = loop {
         tokio::select! {
             // Messages that have arrived are processed first, even if the other branches are ready, too.
@@ -233,7 +241,13 @@ async fn run_stream(
             () = connection.retired() => {
                 return StreamEnd::Lost(Error::new(Reason::ConnectionLost, "the connection broke"));
             }
-            () = detect_stall(shared, connection) => return StreamEnd::Stalled,
+            () = detect_stall(shared, connection) => {
+                if connection.has_other_server(shared.stall_timeout.normal) {
+                    shared.connections.give_up_server(connection, server_id.load(Ordering::Relaxed));
+                }
+                return StreamEnd::Stalled;
+            }
+            () = &mut given_up => return StreamEnd::GivenUp,
             token = shared.credentials.next_token(newest_token.as_ref()) => {
                 shared.update(|state, deferred| state.renew_token(token.clone(), deferred));
                 newest_token = Some(token);
@@ -330,7 +344,11 @@ fn may_be_broken(end: &StreamEnd, has_received: bool) -> bool {
         // A connection that has transferred messages may still work: the next stream will show that.
         StreamEnd::Finished => !has_received,
         StreamEnd::Refused(error) => !has_received && error.is_retryable(),
-        StreamEnd::TokenReplaced(_) | StreamEnd::Session(_) | StreamEnd::Blocked(_) | StreamEnd::Drained => false,
+        StreamEnd::TokenReplaced(_)
+        | StreamEnd::Session(_)
+        | StreamEnd::Blocked(_)
+        | StreamEnd::Drained
+        | StreamEnd::GivenUp => false,
     }
 }
 
@@ -344,7 +362,7 @@ fn handle_stream_end(shared: &Shared, end: StreamEnd) {
             }
         }
         StreamEnd::Refused(error) => state.end_refused_stream(&error, deferred),
-        StreamEnd::Stalled => state.end_stream(&stall_error(), deferred),
+        StreamEnd::Stalled | StreamEnd::GivenUp => state.end_stream(&stall_error(), deferred),
         StreamEnd::Finished | StreamEnd::Drained => {
             state.end_stream(&Error::new(Reason::ConnectionLost, "the server ended the stream"), deferred);
         }

@@ -26,6 +26,7 @@ final class ChannelLane {
   private final Connection connection;
   private final Credentials credentials;
   private final ChannelTimes times;
+  private final Duration stallTimeout;
   private final Delays delays;
   private final PendingCalls calls = new PendingCalls();
   private final Alarm alarm;
@@ -54,6 +55,7 @@ final class ChannelLane {
     this.connection = connection;
     this.credentials = settings.credentials();
     this.times = settings.channelTimes();
+    this.stallTimeout = settings.stallTimeout();
     this.delays = delays;
     this.alarm = new Alarm(delays, this::checkTimes);
   }
@@ -101,6 +103,23 @@ final class ChannelLane {
   void retire() {
     synchronized (this) {
       isRetired = true;
+    }
+    advance();
+  }
+
+  /**
+   * Gives up the stream if it has reached this server, which has stalled on another one. A slow
+   * transfer may finish.
+   */
+  void leaveServer(int serverId, AttemptFailure failure) {
+    synchronized (this) {
+      if (stream == null || stream.serverId() != serverId) {
+        return;
+      }
+      isRetired = true;
+    }
+    if (!connection.transfers().hasMovedWithin(stallTimeout.toNanos())) {
+      abort(failure);
     }
     advance();
   }
@@ -309,7 +328,7 @@ final class ChannelLane {
     advance();
   }
 
-  /** Gives up the stream and all calls, after a failure within the client. */
+  /** Gives up the stream and all calls, but not the connection. */
   private void abort(AttemptFailure failure) {
     ChannelStream broken;
     List<Attempt<?, ?>> unanswered;

@@ -208,7 +208,7 @@ final class Connection {
 
   /**
    * Handles that a server has stalled. If the connection has stayed open, ends the resumable
-   * streams of that server: a quiet one would notice the fault only much later.
+   * streams and the Channels of that server: a quiet one would notice the fault only much later.
    *
    * <p>{@code UNAVAILABLE} is no reason for this. A healthy follower replies so during an election,
    * and the proxy could pass the successors of its streams to the leader that hangs.
@@ -221,6 +221,12 @@ final class Connection {
     for (ResumableStream stream : servers.takeStreamsOf(serverId)) {
       // Not in this thread: it can hold the lock of one watch, and each other watch takes its own.
       delays.executor().execute(() -> stream.abandon(failure));
+    }
+    if (serverId != 0 && isBalanced()) {
+      var ofCalls = new AttemptFailure(failure, true);
+      for (ChannelLane lane : lanes.values()) {
+        delays.executor().execute(() -> lane.leaveServer(serverId, ofCalls));
+      }
     }
   }
 

@@ -214,6 +214,26 @@ class GivenUpServerTest implements WatchListener {
   }
 
   @Test
+  void callLeavesAServerThatIsGivenUp() throws Exception {
+    start(LONG);
+    channels.header = of(1);
+    create(calls).get();
+    var isSent = new CompletableFuture<Boolean>();
+    channels.header = of(3);
+    channels.onOperation = (stream, operation) -> isSent.complete(true);
+    CompletableFuture<Long> read = get(calls);
+    isSent.get();
+    channels.header = of(1);
+    channels.onOperation = Stream::succeed;
+    balanced.endStreamsOf(3);
+    until(read::isDone);
+    read.get();
+    create(calls).get();
+    assertEquals(3, channels.opened.get());
+    assertReopened(List.of());
+  }
+
+  @Test
   void channelThatIsUnavailableEndsNoStream() throws Exception {
     start(LONG);
     readWith((stream, read) -> stream.fail(read, ErrorReason.ERROR_REASON_UNAVAILABLE));
