@@ -495,7 +495,7 @@ impl ConnectionManager {
     }
 
     /// Ends the other Channels at a server that has stalled, on a connection that stays. An idle one would cost its
-    /// next call the stall timeout. They may be in order if one of several callers is slow, or if a slow transfer moves.
+    /// next call the stall timeout. They stay if the stall may be that of one caller, or if a slow transfer moves.
     pub(crate) fn give_up_server(&self, connection: &Connection, server_id: u32) {
         let has_several_callers = self.has_several_callers.load(Ordering::Relaxed);
         if server_id != 0 && !has_several_callers && !connection.transfers.has_moved_within(self.stall_timeout) {

@@ -7,8 +7,8 @@
 //! Only a delay that the server causes is a grace period. While the server waits for the client to read, it pings only
 //! when the client has just taken bytes. So a frozen client loses its session, and its locks, after one timeout.
 //!
-//! At the far end of a slow link, a proxy can go on taking bytes for a frozen client. So a client whose pings the server
-//! would see also has to send something.
+//! At the far end of a slow link, a proxy can go on taking bytes for a frozen client. So a client whose pings the
+//! server would see also has to send something.
 
 use std::pin::Pin;
 use std::sync::Arc;
