@@ -61,7 +61,8 @@ func (c *core) send(ctx *callContext, connection *connection, token string, call
 	}
 	stalledAt := startedAt.Add(stallTimeout)
 	isSent, err := c.sendOnChannel(ctx, connection, token, call, &stalledAt, stallTimeout)
-	if err == errNoChannel {
+	isUnary := err == errNoChannel
+	if isUnary {
 		stalledAt = connection.transfers.dueAfterSending(stalledAt, stallTimeout)
 		isSent, err = c.sendUnary(ctx, connection, token, call, stalledAt, stallTimeout)
 	}
@@ -72,7 +73,9 @@ func (c *core) send(ctx *callContext, connection *connection, token string, call
 		err.recordDoubt()
 	}
 	if err.cause != nil && time.Until(connection.transfers.postpone(stalledAt, stallTimeout)) <= deadlineSlack {
-		link.leaveServer(connection, c.stallTimeout)
+		if hasLeft := link.leaveServer(connection, c.stallTimeout); isUnary && !hasLeft {
+			connection.channels.tryChannelsAgain()
+		}
 	}
 	link.recordFailure(connection, err, c.stallTimeout)
 	return err

@@ -278,3 +278,31 @@ func TestChannelLeavesTheServerOfAStalledKeepAlive(t *testing.T) {
 		})
 	}
 }
+
+func TestUnaryCallThatStallsBringsChannelsBack(t *testing.T) {
+	server := &fakeServer{}
+	server.keepAlive = func() (*quoratepb.KeepAliveResponse, error) {
+		return &quoratepb.KeepAliveResponse{Header: headerOf(2), State: quoratepb.SessionState_SESSION_STATE_ALIVE}, nil
+	}
+	// The first Channel for reads, and the unary call that replaces it, reach a server that hangs.
+	server.channel = func(stream channelServer) error {
+		if server.channels.Load() == 2 {
+			<-stream.Context().Done()
+			return nil
+		}
+		return server.serveChannel(stream)
+	}
+	server.get = func(ctx context.Context, request *quoratepb.GetRequest) (*quoratepb.GetResponse, error) {
+		if request.Path == "/stalled" {
+			<-ctx.Done()
+		}
+		return echoPath(ctx, request)
+	}
+	inMemory(t, server, Config{}, func(t *testing.T, client *Client, network *fakeNetwork) {
+		openTestSession(t, client)
+		_, _ = client.Get(t.Context(), "/stalled")
+		mustGet(t, client, "/a")
+		expectCount(t, "Channels", &server.channels, 3)
+		expectCount(t, "sockets", &network.dialed, 1)
+	})
+}

@@ -203,6 +203,20 @@ func (cs *channels) useUnaryCalls(cause error) {
 	}
 }
 
+// tryChannelsAgain forgets a failed probe. It may have met the server at which a unary call has stalled, and so would
+// many further unary calls.
+func (cs *channels) tryChannelsAgain() {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	cs.isUnary = false
+	for kind := range cs.byKind {
+		if s := cs.byKind[kind].stream; s != nil && s.isProbeLate() {
+			s.isRetired = true
+		}
+	}
+	cs.advance()
+}
+
 // probeAgain opens a stream for which no call waits, if the last probe was long enough ago.
 func (cs *channels) probeAgain(ch *channel, token string) {
 	if cs.isClosed || time.Now().Before(cs.probeAt) || ch.stream != nil && len(ch.stream.calls) > 0 {

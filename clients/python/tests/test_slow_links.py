@@ -672,6 +672,35 @@ def test_watch_has_the_stall_timeout_to_start_on_a_balanced_connection(server, c
     assert peer.count(messages.WATCH) == 0
 
 
+@pytest.mark.usefixtures("patient_streams")
+def test_watch_that_has_not_started_is_replaced_once_its_connection_is_balanced(server, client, pool):
+    pool.submit(next, client.watch("/unanswered"))
+    peer = server.accept()
+    peer.request(messages.WATCH)
+    peer.wait(2 * STALL_TIMEOUT)
+    peer.wait(0)
+    assert peer.count(messages.WATCH) == 0
+    servers = connection_of(client).servers
+    servers.is_balanced = True
+    servers.served_at = math.inf
+    peer.wait_until(lambda: peer.count(messages.WATCH), STEP)
+
+
+def test_unary_call_that_stalls_on_a_balanced_connection_brings_channels_back(server, client, pool):
+    reading = pool.submit(client.get, "/a")
+    peer = server.accept()
+    answer_as(HEADER["server_id"] + 1, peer, get={})
+    reading.result(WAIT_MAX)
+    connection_of(client).servers.served_at = math.inf
+    limits.change(PROBE_TIMEOUT=STEP)
+    peer.answers_probes = False
+    pool.submit(client.set, "/a", b"")
+    peer.request(messages.CHANNEL)
+    peer.wait(STEP)
+    peer.request(messages.SET_DATA)
+    peer.wait_until(lambda: peer.count(messages.CHANNEL), STEP)
+
+
 def test_balanced_connection_is_left_if_none_of_its_servers_serves(server, client, pool):
     reading = pool.submit(client.get, "/a")
     peer = server.accept()

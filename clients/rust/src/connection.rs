@@ -220,6 +220,11 @@ impl Connection {
         }
     }
 
+    /// Forgets that a Channel has failed to open. It may have met a server that hangs, and so would many unary calls.
+    pub(crate) fn try_channels_again(&self) {
+        self.needs_unary_calls.store(false, Ordering::Relaxed);
+    }
+
     pub(crate) fn needs_unary_calls(&self) -> bool {
         self.needs_unary_calls.load(Ordering::Relaxed)
     }

@@ -3,7 +3,7 @@
 import type { DescMessage, DescMethodStreaming, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { ConnectError } from "@connectrpc/connect";
 
-import { LinkedAbortController, runWithin, unlessAborted } from "./abort.js";
+import { LinkedAbortController, runWithin, startTimer, unlessAborted } from "./abort.js";
 import type { Core } from "./core.js";
 import type { Connection } from "./connections.js";
 import { errorOfStatus, hasReason, QuorateError } from "./errors.js";
@@ -12,6 +12,9 @@ import { TimeSlice } from "./time-slice.js";
 import type { TransferProgress } from "./transfer-progress.js";
 import type { Reply } from "./transport.js";
 import { toBytes } from "./wire.js";
+
+/** Time after which a stream that has not started looks again whether its connection is balanced. */
+const BALANCE_CHECK_INTERVAL_MS = 1_000;
 
 /** An open stream, for the function that returns its requests. */
 export interface StreamHandle {
@@ -59,7 +62,7 @@ export interface StreamOptions<I extends DescMessage, O extends DescMessage, T> 
   check?: ReplyCheck<MessageShape<O>>;
   /** Whether the stream uses the second connection for keep-alives. */
   usesSpare?: boolean;
-  /** On a balanced connection, the limit of the silence before the first reply, if it is shorter. */
+  /** A further limit for the first reply, which applies once the connection is balanced. */
   balancedStartMs?: number;
   /** See `ConnectionManager.leaveServer`. */
   servedWithinMs?: number;
@@ -94,7 +97,13 @@ export async function* openStream<I extends DescMessage, O extends DescMessage, 
       return new QuorateError("CONNECTION_LOST", message);
     },
   });
-  let limits = limitsOf(silenceMaxMs);
+  const limits = limitsOf(silenceMaxMs);
+  const limitBalancedStart = () => {
+    if (options.balancedStartMs === undefined) return undefined;
+    const { timeoutMs, extensionMs, timeoutError } = limitsOf(options.balancedStartMs);
+    const furtherMs = (due: number) => (connection!.servers?.isBalanced ? extensionMs(due) : BALANCE_CHECK_INTERVAL_MS);
+    return startTimer(timeoutMs, () => failure.abort(timeoutError()), furtherMs);
+  };
   let status: ConnectError | undefined;
   const receive = <R>(next: () => Promise<R>) =>
     runWithin(limits, (signal) => unlessAborted(next(), signal)).catch((failure: unknown) => {
@@ -107,7 +116,6 @@ export async function* openStream<I extends DescMessage, O extends DescMessage, 
     const { address, transport, transfers } = connection;
     onConnection?.(transfers);
     if (options.isResumable) connection.servers?.resumable.add(own);
-    if (connection.servers?.isBalanced) limits = limitsOf(Math.min(options.balancedStartMs ?? Infinity, silenceMaxMs));
     const fail = (error: QuorateError) => failure.abort(error);
     // The transport would report an invalid request as a failure of the connection.
     const checked = async function* (token: string | undefined) {
@@ -122,18 +130,23 @@ export async function* openStream<I extends DescMessage, O extends DescMessage, 
     // The first reply shows that the server accepts the token.
     const open = async (headers: Record<string, string>, token?: string) => {
       const openedAt = performance.now();
-      const stream = await receive(() => transport.stream(method, signal, headers, checked(token)));
-      const replies = stream[Symbol.asyncIterator]();
-      const first = await receive(() => replies.next());
-      accepted = { token, openedAt };
-      return { replies, first };
+      const stopTimer = limitBalancedStart();
+      try {
+        const stream = await receive(() => transport.stream(method, signal, headers, checked(token)));
+        const replies = stream[Symbol.asyncIterator]();
+        const first = await receive(() => replies.next());
+        accepted = { token, openedAt };
+        return { replies, first };
+      } finally {
+        stopTimer?.();
+      }
     };
     // As with calls, waits that end before the stall timeout add up to one silence.
     const silence = isQuiet ? connections.silence : undefined;
     silence?.onRequest(performance.now());
     const opening = credentials.authorize(address, signal, open);
     const { replies, first } = await opening.finally(() => silence?.onEnd(performance.now()));
-    limits = limitsOf(isQuiet ? Infinity : silenceMaxMs);
+    if (isQuiet) limits.timeoutMs = Infinity;
     const timeSlice = new TimeSlice();
     for (let reply = first; !reply.done; reply = await receive(() => replies.next())) {
       const { header } = reply.value as Reply;

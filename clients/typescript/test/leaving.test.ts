@@ -474,6 +474,43 @@ test("on a balanced connection, a watch has the stall timeout to start", async (
   assert.deepEqual(await reopened(), ["Watch"]);
 });
 
+test("a watch that has not started is replaced once its connection turns out to be balanced", async (context) => {
+  const setup = await start(context, 3);
+  const { peer, client, rpcs, pass } = setup;
+  (await write(setup)).serve();
+  client.watch("/a").next().catch(ignore);
+  await until(() => rpcs.length === 1);
+  await pass(3_400);
+  const read = client.get("/a");
+  const other = await peer.accept();
+  await answerAs(2, other);
+  await Promise.all([answerAs(2, other), read]);
+  await pass(1_000);
+  while (rpcs.length < 2) await pass(0);
+  assert.equal(peer.counts.connections, 1);
+});
+
+test("on a balanced connection, a unary call that stalls brings Channels back", async (context) => {
+  const { peer, client, rpcs, pass, read, faulty } = await startBalanced(context);
+  await Promise.all([answerAs(2, faulty), read]);
+  peer.onChannel = () => (peer.onChannel = (channel) => channel.serve());
+  const localRead = client.get("/a", { consistency: "local" });
+  await pass(0);
+  await pass(500);
+  await until(() => rpcs.length === 1);
+  const watched = client.watch("/a").start();
+  await until(() => rpcs.length === 2);
+  await pass(2_000);
+  const created = { item: { case: "created" as const, value: { zxid: 1n } } };
+  rpcs[1]!.respond({ "content-type": "application/grpc" });
+  rpcs[1]!.write(encode(WatchResponseSchema, { header: header(1n), items: [created] }));
+  await watched;
+  await pass(900);
+  await pass(0);
+  assert.deepEqual([peer.counts.connections, peer.counts.channels, rpcs.length], [1, 4, 2]);
+  await localRead;
+});
+
 test("a stream that stalls without a header ends no other stream", async (context) => {
   const { peer, client, pass, read, faulty, reopened } = await startStreams(context);
   await Promise.all([answerAs(2, faulty), read]);

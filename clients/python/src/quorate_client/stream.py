@@ -12,6 +12,9 @@ from quorate_client.future import Future
 from quorate_client.messages import KEEP_ALIVE, OBSERVE, ROLE_LOOKING, STREAM_TREE, WATCH, Message, Method
 from quorate_client.transport.connection import Connection
 
+BALANCE_CHECK_INTERVAL = 1.0
+"""Time in seconds after which a watch that has not started looks again whether its connection is balanced."""
+
 
 class EndOfStreamError(QuorateError):
     """The server has ended the stream without an error."""
@@ -44,11 +47,6 @@ class Stream:
     def silence(self) -> float:
         """Time in seconds since a caller began to wait for the next message, even if that caller was cancelled."""
         return 0 if self._message is None else time.monotonic() - self._awaited_since
-
-    @property
-    def may_have_met_faulty_server(self) -> bool:
-        """Whether no server has replied yet, behind a proxy that can pass another stream to another server."""
-        return self._server_id == 0 and self._connection.servers.is_balanced
 
     @classmethod
     async def open(
@@ -102,6 +100,17 @@ class Stream:
             stalls_at = self.transfers.postpone(due, timeout)
             if now >= stalls_at:
                 return None
+
+    async def receive_of_watch(self, timeout: float, closed: Future[None]) -> Message | None:
+        """As `receive_unless_silent`. Once the connection is balanced, the first message has only the stall timeout."""
+        stall_timeout = self._context.stall_timeout
+        while self._server_id == 0 and stall_timeout < timeout and self.silence < timeout:
+            if self._connection.servers.is_balanced:
+                return await self.receive_unless_silent(stall_timeout, closed)
+            message = await self.receive(BALANCE_CHECK_INTERVAL, closed)
+            if message is not None or closed.is_done:
+                return message
+        return await self.receive_unless_silent(timeout, closed)
 
     async def receive_within(self, timeout: float, deadline: float = math.inf, *, wait: float = 0) -> Message:
         """Returns the next message, which is due after `wait` seconds. If the server is then silent for the timeout,

@@ -146,10 +146,7 @@ class Watch(Resource):
             token = stream.newer_token()
             if token is not None:
                 stream.send(WATCH.request(token=token))
-            silence_max = SILENCE_MAX
-            if stream.may_have_met_faulty_server:
-                silence_max = min(silence_max, self._calls.context.stall_timeout)
-            message = await stream.receive_unless_silent(silence_max, closed)
+            message = await stream.receive_of_watch(SILENCE_MAX, closed)
             if message is not None:
                 await self._process(message)
             elif not closed.is_done:

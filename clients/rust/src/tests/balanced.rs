@@ -6,7 +6,7 @@ use futures_util::StreamExt as _;
 use tokio::time::{sleep, timeout};
 
 use crate::fake::{FakeEnsemble, Fault, WatchFault};
-use crate::{Client, ConnectionState, Reason, Session, WatchEvent};
+use crate::{Client, ConnectionState, Consistency, Reason, Session, WatchEvent};
 
 /// Returns a client whose Channel for reads has reached server 3, and its session, which has reached server 1.
 async fn connect(fake: &FakeEnsemble) -> (Client, Session) {
@@ -70,6 +70,21 @@ async fn new_channel_that_reaches_the_frozen_server_again_is_replaced_soon() {
     client.get("/a").timeout(Duration::from_secs(6)).await.expect("server 1 replies");
     assert_eq!(fake.state.lock().connections, 1);
     assert!(!client.core.call_connections().current().expect("connected").needs_unary_calls());
+}
+
+#[tokio::test(start_paused = true)]
+async fn unary_call_that_stalls_brings_channels_back() {
+    let fake = FakeEnsemble::default();
+    let client = fake.client();
+    let _session = client.open_session(Duration::from_secs(3)).await.expect("opened");
+    sleep(Duration::from_secs(1)).await;
+    let connection = client.core.call_connections().current().expect("connected");
+    fake.state.lock().routes.push_back(3);
+    client.get("/a").consistency(Consistency::Local).await.expect_err("server 3 replies");
+    connection.use_unary_calls();
+    fake.state.lock().faults.push_back(Fault::Slow(Duration::from_secs(60)));
+    client.get("/a").await.expect_err("a server replies");
+    assert_eq!((fake.state.lock().connections, connection.needs_unary_calls()), (1, false));
 }
 
 #[tokio::test(start_paused = true)]

@@ -79,6 +79,7 @@ async fn unrepeatable_write_survives_a_pause_although_a_balancer_has_other_serve
 async fn download_survives_a_pause_although_a_balancer_has_other_servers() {
     let fake = FakeEnsemble::default();
     let client = builder_with_pauses(&fake, 4_000, 0).build();
+    client.set("/a", "").await.expect("written");
     let _tree = client.stream_tree("/").await.expect("started");
     write_during_pause(&fake, &client).await;
 }

@@ -15,6 +15,9 @@ import type { GrpcSession } from "./session.js";
 /** Minimum time between two probes while calls are unary. A proxy rarely changes, and may log each failed probe. */
 const PROBE_INTERVAL_MS = 60_000;
 
+/** With one address, a call reaches its deadline just before it stalls. */
+const STALL_TOLERANCE_MS = 100;
+
 export class Channels implements ChannelOwner {
   readonly #channels = new Map<CallKind, Channel>();
   /** While calls are unary: the time of the next probe. */
@@ -41,11 +44,22 @@ export class Channels implements ChannelOwner {
   send(attempt: Attempt): void {
     if (!fitsChannel(attempt)) return this.session.unary(attempt);
     if (this.#probeAt === undefined) return this.#channelFor(attempt)?.send(attempt);
-    this.session.unary(attempt);
+    this.#sendUnary(attempt);
     if (attempt.startedAt < this.#probeAt || !this.isOpen()) return;
     this.#probeAt = attempt.startedAt + PROBE_INTERVAL_MS;
     // A new Channel begins with a probe.
     this.#channelFor(attempt);
+  }
+
+  /** The failed probe may have met a server that hangs behind a proxy. Many unary calls would then meet it, too. */
+  #sendUnary(attempt: Attempt): void {
+    this.session.unary(attempt);
+    const { withdraw } = attempt;
+    attempt.withdraw = () => {
+      withdraw?.();
+      const now = performance.now();
+      if (this.servers.isBalanced && attempt.stallsAt(now) <= now + STALL_TOLERANCE_MS) this.#probeAt = undefined;
+    };
   }
 
   onProbe(isPassed: boolean): void {

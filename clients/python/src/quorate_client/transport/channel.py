@@ -49,9 +49,9 @@ class Channel:
         self.reply_due = math.inf
         """The time by which the next reply has to come, while one is owed, even if no caller waits for it any more."""
         self.server_id = 0
+        """That in the last header; 0 before the first."""
         self.given_up: Future[None] = Future()
         """Done when the server has stalled on any stream of a balanced connection."""
-        """That in the last header; 0 before the first."""
         self.metadata = metadata
         self._transfers = link.transfers
         self._servers = link.servers

@@ -244,6 +244,7 @@ async fn run_stream(
             () = detect_stall(shared, connection) => {
                 if connection.has_other_server(shared.stall_timeout.normal) {
                     shared.connections.give_up_server(connection, server_id.load(Ordering::Relaxed));
+                    connection.try_channels_again();
                 }
                 return StreamEnd::Stalled;
             }

@@ -112,15 +112,18 @@ final class ChannelLane {
    * transfer may finish.
    */
   void leaveServer(int serverId, AttemptFailure failure) {
+    boolean hasTransfer = connection.transfers().hasMovedWithin(stallTimeout.toNanos());
+    Runnable ending = () -> {};
     synchronized (this) {
       if (stream == null || stream.serverId() != serverId) {
         return;
       }
       isRetired = true;
+      if (!hasTransfer) {
+        ending = abort(failure);
+      }
     }
-    if (!connection.transfers().hasMovedWithin(stallTimeout.toNanos())) {
-      abort(failure);
-    }
+    ending.run();
     advance();
   }
 
@@ -150,7 +153,7 @@ final class ChannelLane {
         }
         step.run();
       } catch (RuntimeException | Error e) {
-        abort(new AttemptFailure(Unexpected.toException(e).failure(), true));
+        abort(new AttemptFailure(Unexpected.toException(e).failure(), true)).run();
       }
     }
   }
@@ -328,23 +331,21 @@ final class ChannelLane {
     advance();
   }
 
-  /** Gives up the stream and all calls, but not the connection. */
-  private void abort(AttemptFailure failure) {
-    ChannelStream broken;
-    List<Attempt<?, ?>> unanswered;
-    synchronized (this) {
-      broken = stream;
-      unanswered = calls.removeAll();
-      detachStream();
-    }
-    unanswered.forEach(call -> call.fail(failure, /* blamesServer= */ false));
-    if (broken != null) {
-      try {
-        broken.cancel();
-      } catch (RuntimeException | Error e) {
-        Unexpected.log(e);
+  /** Gives up the stream and all calls. Returns what remains to do outside of the lock. */
+  private synchronized Runnable abort(AttemptFailure failure) {
+    ChannelStream broken = stream;
+    List<Attempt<?, ?>> unanswered = calls.removeAll();
+    detachStream();
+    return () -> {
+      unanswered.forEach(call -> call.fail(failure, /* blamesServer= */ false));
+      if (broken != null) {
+        try {
+          broken.cancel();
+        } catch (RuntimeException | Error e) {
+          Unexpected.log(e);
+        }
       }
-    }
+    };
   }
 
   /** Applies the time limits of the calls, of the probe, and of an idle stream. */

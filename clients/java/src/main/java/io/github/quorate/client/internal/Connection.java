@@ -107,7 +107,7 @@ final class Connection {
         && probedAt.compareAndSet(last, now);
   }
 
-  /** Handles the reply to a probe. */
+  /** Ends the unary calls, as after the reply to a probe. */
   void useChannels() {
     isUnary = false;
   }
@@ -178,6 +178,11 @@ final class Connection {
   private void expireInTime(Attempt<?, ?> call) {
     long now = System.nanoTime();
     if (call.checkExpiry(now)) {
+      if (isUnary && isBalanced() && call.hasStalled()) {
+        // The failed probe may have met the same server, and so would many further unary calls.
+        retireChannels();
+        useChannels();
+      }
       call.expire();
     } else {
       delays.runUnlessDone(
@@ -245,7 +250,7 @@ final class Connection {
     return channel.isOpen();
   }
 
-  /** Lets the Channels end, so that a connection that takes no new streams closes. */
+  /** Lets the Channels end. A connection that takes no new streams then closes. */
   void retireChannels() {
     lanes.values().forEach(ChannelLane::retire);
   }

@@ -4,6 +4,7 @@ import static io.github.quorate.client.Waiting.LONG;
 import static io.github.quorate.client.internal.GrpcFailuresTest.info;
 import static io.github.quorate.client.internal.TestCalls.create;
 import static io.github.quorate.client.internal.TestCalls.get;
+import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotSame;
 import static org.junit.jupiter.api.Assertions.assertSame;
 
@@ -101,6 +102,27 @@ class BalancedConnectionTest {
   private static void replyAsSecond(StreamObserver<CreateResponse> reply) {
     reply.onNext(CreateResponse.newBuilder().setHeader(OF_SECOND).build());
     reply.onCompleted();
+  }
+
+  @Test
+  void unaryCallThatStallsBringsChannelsBack() throws Exception {
+    var channels = FakeChannels.automatic();
+    server =
+        new FakeServer(
+            List.of(BalancedConnectionTest::replyAsSecond, FakeServer.SILENCE, FakeServer.SUCCESS),
+            channels);
+    connect(Duration.ofSeconds(4));
+    Connection before = connection();
+    before.useUnaryCalls();
+    create(calls).get();
+    var write = create(calls);
+    while (!write.isDone()) {
+      before.onReply(FakeServer.HEADER);
+      Thread.sleep(50);
+    }
+    write.get();
+    assertEquals(1, channels.opened.get());
+    assertSame(before, connection());
   }
 
   @Test
