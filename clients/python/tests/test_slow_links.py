@@ -691,14 +691,24 @@ def test_unary_call_that_stalls_on_a_balanced_connection_brings_channels_back(se
     peer = server.accept()
     answer_as(HEADER["server_id"] + 1, peer, get={})
     reading.result(WAIT_MAX)
-    connection_of(client).servers.served_at = math.inf
     limits.change(PROBE_TIMEOUT=STEP)
     peer.answers_probes = False
-    pool.submit(client.set, "/a", b"")
+    reading = pool.submit(client.get, "/a", consistency="local")
     peer.request(messages.CHANNEL)
     peer.wait(STEP)
+    stream_id, _ = peer.request(messages.GET)
+    peer.send(stream_id, reply(messages.GET))
+    peer.http2.send_headers(stream_id, [("grpc-status", "0")], end_stream=True)
+    peer.flush()
+    reading.result(WAIT_MAX)
+    connection_of(client).servers.served_at = math.inf
+    pool.submit(client.set, "/a", b"")
     peer.request(messages.SET_DATA)
+    limits.change(PROBE_TIMEOUT=limits.LONG)
     peer.wait_until(lambda: peer.count(messages.CHANNEL), STEP)
+    pool.submit(client.get, "/a", consistency="local")
+    peer.wait_until(lambda: peer.count(messages.CHANNEL) == 2 or peer.count(messages.GET))
+    assert peer.count(messages.GET) == 0
 
 
 def test_balanced_connection_is_left_if_none_of_its_servers_serves(server, client, pool):

@@ -10,6 +10,7 @@ from quorate_client.observed_state import ObservedState
 from quorate_client.session_state import now
 from quorate_client.transport import idle_check
 from quorate_client.transport.call import Call, Kind
+from quorate_client.transport.channel import Channel
 from quorate_client.transport.lane import Fallback, Lane
 from quorate_client.transport.link import Link
 from quorate_client.transport.reactor import Reactor
@@ -74,7 +75,7 @@ class Connection:
 
     def retire_channel(self, failed: Call) -> None:
         """Replaces the Channel on which a call has failed. Behind a proxy, the next one can reach another server."""
-        self._reactor.submit(self._lanes[failed.kind].retire_channel, failed)
+        self._reactor.submit(self._retire_channel, failed)
 
     def open_stream(self, method: Method, metadata: Metadata) -> Rpc:
         """Opens a long-lived stream, on a new link if all others have `STREAMS_MAX` streams."""
@@ -95,6 +96,13 @@ class Connection:
 
     def _send(self, call: Call) -> None:
         self._lanes[call.kind].add(call)
+
+    def _retire_channel(self, failed: Call) -> None:
+        self._lanes[failed.kind].retire_channel(failed)
+        if failed.is_abandoned and not isinstance(failed.channel, Channel):
+            # A failed probe may have met the server at which this unary call has stalled. So would many further calls.
+            for lane in self._lanes.values():
+                lane.try_channels_again()
 
     def _check_idle(self, request_bytes: int) -> None:
         link, streams = next(iter(self._links.items()))

@@ -82,11 +82,9 @@ class Lane:
             culprit = channel
         if failed.is_abandoned and isinstance(culprit, Channel):
             self._link.servers.give_up(culprit.server_id)
-        elif failed.is_abandoned:
-            self._try_channels_again()
 
-    def _try_channels_again(self) -> None:
-        """A failed probe may have met the server at which a unary call has stalled, and so would many further calls."""
+    def try_channels_again(self) -> None:
+        """Forgets a failed probe."""
         self._fallback.is_active = False
         if self._channel is not None and self._channel.is_overdue:
             self._close(self._channel)
