@@ -92,7 +92,7 @@ pub(super) enum Fault {
     ClientPaused,
     /// The application stops for longer than its session's timeout.
     ClientFrozen,
-    /// For 15 s, the ensemble takes 5 s for each write and keep-alive, and has 200 more clients of the same kind.
+    /// For a while, the ensemble takes 5 s for each write and keep-alive, and has 200 more clients of the same kind.
     SlowEnsemble,
 }
 

@@ -20,7 +20,9 @@ use super::versions::Versions;
 const TICK: Duration = Duration::from_millis(50);
 
 const CLIENT_PAUSE: Duration = Duration::from_millis(2_500);
-const SLOW_PHASE: Duration = Duration::from_secs(15);
+
+/// The clients reconnect in waves, about 5 s apart. If the phase ended within one, the load would depend on chance.
+const SLOW_PHASE: Duration = Duration::from_millis(17_500);
 
 /// After a fault: the least time for which a run goes on, and the time by which everything has to work again.
 const AFTERMATH: Duration = SESSION_TIMEOUT.saturating_mul(2);
