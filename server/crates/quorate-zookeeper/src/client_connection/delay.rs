@@ -27,7 +27,7 @@ use crate::output::Output;
 /// When a delay begins, the client's last packet can be a third of its timeout old. So less than a third is left.
 const PINGS_PER_TIMEOUT: u32 = 4;
 
-/// Limits the pings for bytes of the client. A session outlasts its timeout by at most this part.
+/// Limits the pings for bytes of the client. It is high, because a late ping lets a frozen session last longer.
 const ARRIVAL_PINGS_PER_TIMEOUT: u32 = 20;
 
 pub(super) struct Delay {
