@@ -673,6 +673,24 @@ def test_watch_has_the_stall_timeout_to_start_on_a_balanced_connection(server, c
 
 
 @pytest.mark.usefixtures("patient_streams")
+def test_start_of_a_watch_can_be_queued_behind_those_of_others(server, client, large_pool):
+    peer = start_streams(server, client, large_pool)
+    health_checks = peer.health_checks
+    large_pool.submit(next, client.watch("/queued"))
+    peer.request(messages.WATCH)
+    peer.wait(STEP)
+    start_watch(1, peer, client, large_pool, "/other")
+    connection_of(client).servers.served_at = math.inf
+    peer.wait(STEP)
+    time.sleep(2 * STALL_TIMEOUT)
+    peer.wait(0)
+    assert peer.count(messages.WATCH) == 0
+    peer.wait_until(lambda: peer.count(messages.WATCH), STEP)
+    assert peer.request(messages.WATCH)[1].create.path == "/queued"
+    assert peer.health_checks == health_checks, "one would take the healthy server's turn at a proxy with two servers"
+
+
+@pytest.mark.usefixtures("patient_streams")
 def test_watch_that_has_not_started_is_replaced_once_its_connection_is_balanced(server, client, pool):
     pool.submit(next, client.watch("/unanswered"))
     peer = server.accept()

@@ -22,6 +22,8 @@ export class ReplyingServers {
   readonly resumable = new Set<ResumableStream>();
   /** Gets the id of a server that has stalled, so that calls can leave it, too. */
   onStall?: (serverId: number) => void;
+  /** Time of `performance.now()` at which a watch last got its first reply. */
+  watchStartedAt = -Infinity;
   /** The server of the first reply; 0 before that. */
   #firstId = 0;
   #isBalanced = false;

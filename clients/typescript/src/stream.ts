@@ -62,7 +62,7 @@ export interface StreamOptions<I extends DescMessage, O extends DescMessage, T> 
   check?: ReplyCheck<MessageShape<O>>;
   /** Whether the stream uses the second connection for keep-alives. */
   usesSpare?: boolean;
-  /** A further limit for the first reply, which applies once the connection is balanced. */
+  /** A further limit for the first reply of a watch, which applies once the connection is balanced. */
   balancedStartMs?: number;
   /** See `ConnectionManager.leaveServer`. */
   servedWithinMs?: number;
@@ -101,7 +101,10 @@ export async function* openStream<I extends DescMessage, O extends DescMessage, 
   const limitBalancedStart = () => {
     if (options.balancedStartMs === undefined) return undefined;
     const { timeoutMs, extensionMs, timeoutError } = limitsOf(options.balancedStartMs);
-    const furtherMs = (due: number) => (connection!.servers?.isBalanced ? extensionMs(due) : BALANCE_CHECK_INTERVAL_MS);
+    const { servers } = connection!;
+    // Watches that start together queue behind each other on a slow link, so the time counts from the last start.
+    const furtherMs = (due: number) =>
+      servers?.isBalanced ? extensionMs(Math.max(due, servers.watchStartedAt + timeoutMs)) : BALANCE_CHECK_INTERVAL_MS;
     return startTimer(timeoutMs, () => failure.abort(timeoutError()), furtherMs);
   };
   let status: ConnectError | undefined;
@@ -147,6 +150,9 @@ export async function* openStream<I extends DescMessage, O extends DescMessage, 
     const opening = credentials.authorize(address, signal, open);
     const { replies, first } = await opening.finally(() => silence?.onEnd(performance.now()));
     if (isQuiet) limits.timeoutMs = Infinity;
+    if (options.balancedStartMs !== undefined && connection.servers) {
+      connection.servers.watchStartedAt = performance.now();
+    }
     const timeSlice = new TimeSlice();
     for (let reply = first; !reply.done; reply = await receive(() => replies.next())) {
       const { header } = reply.value as Reply;

@@ -474,6 +474,23 @@ test("on a balanced connection, a watch has the stall timeout to start", async (
   assert.deepEqual(await reopened(), ["Watch"]);
 });
 
+test("the start of a watch can be queued behind those of others", async (context) => {
+  const { peer, client, pass, read, faulty, reopened } = await startStreams(context);
+  await Promise.all([answerAs(2, faulty), read]);
+  const { onRpc } = peer;
+  peer.onRpc = () => (peer.onRpc = onRpc);
+  client.watch("/queued").next().catch(ignore);
+  await until(() => peer.onRpc === onRpc);
+  await pass(2_000);
+  await client.watch("/other").start();
+  await pass(1_400);
+  assert.deepEqual(await reopened(), ["Watch"]);
+  await client.set("/a", "");
+  await pass(2_000);
+  // A health check would take the healthy server's turn at a proxy with two servers.
+  assert.deepEqual(await reopened(), ["Watch", "Watch"]);
+});
+
 test("a watch that has not started is replaced once its connection turns out to be balanced", async (context) => {
   const setup = await start(context, 3);
   const { peer, client, rpcs, pass } = setup;

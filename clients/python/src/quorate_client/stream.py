@@ -102,14 +102,23 @@ class Stream:
                 return None
 
     async def receive_of_watch(self, timeout: float, closed: Future[None]) -> Message | None:
-        """As `receive_unless_silent`. Once the connection is balanced, the first message has only the stall timeout."""
-        stall_timeout = self._context.stall_timeout
+        """As `receive_unless_silent`. Once the connection is balanced, the first message has only the stall timeout.
+
+        Watches that start together queue behind each other on a slow link, so that time counts from the last start.
+        """
+        stall_timeout, servers = self._context.stall_timeout, self._connection.servers
+        self._next_message()
         while self._server_id == 0 and stall_timeout < timeout and self.silence < timeout:
-            if self._connection.servers.is_balanced:
-                return await self.receive_unless_silent(stall_timeout, closed)
-            message = await self.receive(BALANCE_CHECK_INTERVAL, closed)
-            if message is not None or closed.is_done:
+            wait = BALANCE_CHECK_INTERVAL
+            if servers.is_balanced:
+                due = max(self._awaited_since, servers.watch_started_at) + stall_timeout
+                wait = self.transfers.postpone(due, stall_timeout) - time.monotonic()
+            message = await self.receive(wait, closed)
+            if message is not None:
+                servers.watch_started_at = time.monotonic()
                 return message
+            if closed.is_done or wait <= 0:
+                return None
         return await self.receive_unless_silent(timeout, closed)
 
     async def receive_within(self, timeout: float, deadline: float = math.inf, *, wait: float = 0) -> Message:

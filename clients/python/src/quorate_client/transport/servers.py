@@ -21,6 +21,8 @@ class Servers:
         self.is_balanced = False
         self.served_at = -math.inf
         """The last time at which a server with a leader has replied."""
+        self.watch_started_at = -math.inf
+        """The last time at which a watch has got its first message."""
         self._first_id = 0
         self._given_up: dict[int, Future[None]] = {}
 
