@@ -90,7 +90,7 @@ impl Recover {
         let locked = match self.dry_run {
             true => None,
             false => {
-                let disk = RealDisk::open(dir).map_err(|error| failed(&error))?;
+                let disk = RealDisk::open_offline(dir).map_err(|error| failed(&error))?;
                 let locked = Replacement::lock(disk).map_err(|error| failed(&error))?;
                 // A server may have written until now.
                 parts = logs::open_newest(dir)?;

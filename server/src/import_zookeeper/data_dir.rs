@@ -33,7 +33,7 @@ pub(super) fn write(
     progress: &ProgressBar,
 ) -> Result<(), Failure> {
     let failed = |error: &dyn std::fmt::Display| Failure::Other(format!("cannot write {}: {error}", dir.display()));
-    let disk = RealDisk::open(dir).map_err(|error| failed(&error))?;
+    let disk = RealDisk::open_offline(dir).map_err(|error| failed(&error))?;
     let salt = Salt(random_u64()?);
     let bootstrap = Bootstrap::new(disk.clone(), identity.cluster, identity.server, salt);
     let bootstrap = bootstrap.map_err(|error| failed(&error))?;

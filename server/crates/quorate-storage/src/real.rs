@@ -7,13 +7,13 @@ use std::io;
 #[cfg(target_os = "linux")]
 use std::io::IoSlice;
 use std::os::fd::OwnedFd;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, fchown};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use rustix::fs::{AtFlags, Dir, FlockOperation, Mode, OFlags, Stat};
 
-use crate::{Disk, DiskFile};
+use crate::{Disk, DiskFile, layout};
 
 /// The number of parts that Linux accepts in one vectored write (`IOV_MAX`).
 #[cfg(target_os = "linux")]
@@ -34,6 +34,14 @@ pub struct RealDisk {
     /// The access mode with which [`Disk::open`] opens files.
     access: OFlags,
     is_durable: bool,
+    /// Of new files and directories; `None` for the user of this process.
+    owner: Option<Owner>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Owner {
+    user: u32,
+    group: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,6 +66,21 @@ impl RealDisk {
         Ok(disk)
     }
 
+    /// Like [`RealDisk::open`], for a command that changes the directory of a stopped server. If root runs it, new
+    /// files belong to the owner of the data, or without data to that of the directory. Otherwise the server's user
+    /// could not read them.
+    pub fn open_offline(path: &Path) -> io::Result<RealDisk> {
+        let disk = RealDisk::open(path)?;
+        if !rustix::process::geteuid().is_root() {
+            return Ok(disk);
+        }
+        // A volume often belongs to root, and lets the server's group write.
+        let stat = |name| rustix::fs::statat(&disk.root, name, AtFlags::empty());
+        let model = stat(layout::META).or_else(|_| stat(layout::LOCK)).or_else(|_| stat("."))?;
+        let owner = (model.st_uid != 0).then_some(Owner { user: model.st_uid, group: model.st_gid });
+        Ok(RealDisk { owner, ..disk })
+    }
+
     /// Opens an existing data directory, which may be on a read-only volume, and changes nothing. The files that
     /// [`Disk::open`] returns can only be read.
     pub fn open_read_only(path: &Path) -> io::Result<RealDisk> {
@@ -71,7 +94,8 @@ impl RealDisk {
 
     fn open_existing(path: &Path, access: OFlags) -> io::Result<RealDisk> {
         let root = rustix::fs::open(path, OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty())?;
-        Ok(RealDisk { root: Arc::new(root), path: Arc::new(std::path::absolute(path)?), access, is_durable: true })
+        let path = Arc::new(std::path::absolute(path)?);
+        Ok(RealDisk { root: Arc::new(root), path, access, is_durable: true, owner: None })
     }
 
     /// The size of the file system, and its free space.
@@ -104,6 +128,24 @@ impl RealDisk {
         let path = if path.is_empty() { "." } else { path };
         Ok(rustix::fs::openat(&self.root, path, flags | OFlags::CLOEXEC, FILE_MODE)?)
     }
+
+    /// Fails for an existing name, so a link cannot make root give away a file elsewhere.
+    fn create_at(&self, path: &str) -> io::Result<OwnedFd> {
+        let file = self.open_at(path, OFlags::RDWR | OFlags::CREATE | OFlags::EXCL)?;
+        if let Some(owner) = self.owner {
+            owner.take(&file)?;
+        }
+        Ok(file)
+    }
+}
+
+impl Owner {
+    fn take(self, file: &OwnedFd) -> io::Result<()> {
+        fchown(file, Some(self.user), Some(self.group)).map_err(|error| {
+            let text = format!("cannot give the file to user {}: {error}. Run the command as that user", self.user);
+            io::Error::new(error.kind(), text)
+        })
+    }
 }
 
 /// The locks of a data directory: one on a file, and one on the directory itself, in case the file is deleted. Servers of
@@ -119,7 +161,12 @@ impl Disk for RealDisk {
     type Lock = RealLock;
 
     fn lock(&self, path: &str) -> io::Result<RealLock> {
-        let file = self.open_at(path, OFlags::RDWR | OFlags::CREATE)?;
+        let file = match self.create_at(path) {
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
+                self.open_at(path, OFlags::RDWR | OFlags::CREATE)?
+            }
+            created => created?,
+        };
         rustix::fs::flock(&file, FlockOperation::NonBlockingLockExclusive)?;
         let dir = self.open_at("", OFlags::DIRECTORY)?;
         match rustix::fs::flock(&dir, FlockOperation::NonBlockingLockExclusive) {
@@ -130,8 +177,7 @@ impl Disk for RealDisk {
     }
 
     fn create(&self, path: &str) -> io::Result<RealFile> {
-        let file = self.open_at(path, OFlags::RDWR | OFlags::CREATE | OFlags::EXCL)?;
-        Ok(RealFile { file: File::from(file), is_durable: self.is_durable })
+        Ok(RealFile { file: File::from(self.create_at(path)?), is_durable: self.is_durable })
     }
 
     fn create_unnamed(&self, bytes: u64) -> io::Result<RealFile> {
@@ -171,7 +217,9 @@ impl Disk for RealDisk {
     }
 
     fn create_dir(&self, dir: &str) -> io::Result<()> {
-        Ok(rustix::fs::mkdirat(&self.root, dir, DIR_MODE)?)
+        rustix::fs::mkdirat(&self.root, dir, DIR_MODE)?;
+        let Some(owner) = self.owner else { return Ok(()) };
+        owner.take(&self.open_at(dir, OFlags::DIRECTORY | OFlags::NOFOLLOW)?)
     }
 
     fn remove_dir(&self, dir: &str) -> io::Result<()> {

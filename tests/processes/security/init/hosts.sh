@@ -43,8 +43,15 @@ END
     # As the unit of the package does.
     cat > "$machines/bin/systemctl" << 'END'
 #!/bin/sh
-[ "$*" = "enable --now quorate" ] || exit 2
-cd / && QUORATE_CONFIG=/etc/quorate/quorate.toml sudo -u quorate quorate serve > /var/log/journal 2>&1 &
+cd /
+case "$*" in
+    "enable --now quorate" | "start quorate")
+        QUORATE_CONFIG=/etc/quorate/quorate.toml sudo -u quorate quorate serve > /var/log/journal 2>&1 &
+        echo $! > /var/log/pid
+        ;;
+    "stop quorate") kill "$(cat /var/log/pid)" && flock /var/lib/quorate true ;;
+    *) exit 2 ;;
+esac
 END
     chmod +x "$machines"/bin/*
 }

@@ -120,6 +120,26 @@ fn printed_steps_found_an_ensemble_add_a_host_and_renew_the_certificates() {
 }
 
 #[test]
+fn offline_commands_of_root_leave_the_data_to_the_service() {
+    let Some(()) = enter_own_network(vec![()], 1) else { return };
+    let mut site = Site::new();
+    let host = ["a.example"];
+    site.follow("quorate init a.example", &host);
+    let has_no_file_of_root = r#"[ -z "$(find /var/lib/quorate -mindepth 1 ! -user quorate | tee /dev/stderr)" ]"#;
+
+    site.run_on(&host, "systemctl stop quorate && rm /var/lib/quorate/LOCK && quorate recover /var/lib/quorate --yes");
+    site.run_on(&host, has_no_file_of_root);
+    site.run_on(&host, "systemctl start quorate");
+    site.wait_until_ready(&host);
+    assert_eq!(site.terminal.run("quorate get /color"), "blue");
+
+    // As a volume of Kubernetes, which belongs to root and to the service's group.
+    site.run_on(&host, "systemctl stop quorate && chown root:quorate /var/lib/quorate && chmod g+w /var/lib/quorate");
+    site.run_on(&host, "quorate set-aside /var/lib/quorate && quorate recover /var/lib/quorate/set-aside-1 --yes");
+    site.run_on(&host, has_no_file_of_root);
+}
+
+#[test]
 fn manual_leads_to_an_ensemble_that_keeps_callers_in_their_places() {
     let Some(()) = enter_own_network(vec![()], 1) else { return };
     let mut site = Site::new();
