@@ -8,19 +8,25 @@ use std::path::Path;
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Context as _, bail, ensure};
+use quorate_net::tls::server_verifier::ServerVerifier;
+use quorate_net::tls::trusted::TrustedCertificates;
+use quorate_net::tls::{Store, refusal};
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
-    KeyUsagePurpose, PublicKeyData, SubjectPublicKeyInfo,
+    KeyUsagePurpose, PublicKeyData, SigningKey as _, SubjectPublicKeyInfo,
 };
-use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use x509_cert::Certificate;
-use x509_cert::der::{Decode as _, Encode as _};
+use x509_cert::der::asn1::BitString;
+use x509_cert::der::pem::{self, LineEnding};
+use x509_cert::der::{Any, Decode as _, Encode as _};
 use x509_cert::ext::pkix::SubjectAltName;
 use x509_cert::ext::pkix::name::GeneralName;
 use x509_cert::name::Name;
 
 use super::host::Host;
+use super::new_files;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
@@ -30,8 +36,14 @@ const HOST_LIFETIME: Duration = DAY.saturating_mul(365);
 /// Certificates are dated back by this time, so that a host whose clock is behind accepts them at once.
 const BACKDATING: Duration = Duration::from_secs(60 * 60);
 
+/// The place of the issuer's name among the signed fields of a certificate (RFC 5280, section 4.1).
+const ISSUER_FIELD: usize = 3;
+
 pub(super) struct Authority {
     issuer: Issuer<'static, KeyPair>,
+    name: Name,
+    /// That of a server which trusts the file of this CA.
+    verifier: ServerVerifier,
     expires: SystemTime,
     /// The names of all CAs in the file of this one, including its own.
     trusted_names: Vec<Name>,
@@ -56,8 +68,8 @@ pub(super) fn generate_key() -> anyhow::Result<KeyPair> {
 }
 
 impl Authority {
-    /// Creates a CA. Also returns its certificate in PEM.
-    pub(super) fn generate() -> anyhow::Result<(Authority, String)> {
+    /// Writes the files of a new CA.
+    pub(super) fn create(certificate_file: &Path, key_file: &Path) -> anyhow::Result<Authority> {
         let key = generate_key()?;
         let expires = SystemTime::now() + CA_LIFETIME;
         // Clients look up an issuer by its name, so a client that trusts two ensembles needs two names.
@@ -66,8 +78,9 @@ impl Authority {
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
         let certificate = params.self_signed(&key).context("cannot sign the certificate of the CA")?;
-        let trusted_names = vec![Certificate::from_der(certificate.der())?.tbs_certificate().subject().clone()];
-        Ok((Authority { issuer: Issuer::new(params, key), expires, trusted_names }, certificate.pem()))
+        new_files::write_secret(key_file, key.serialize_pem())?;
+        new_files::write_public(certificate_file, certificate.pem())?;
+        Authority::read(certificate_file, key_file)
     }
 
     /// Reads a CA. While a CA is being replaced, the file has several certificates, and the key selects one of them.
@@ -85,7 +98,10 @@ impl Authority {
             ensure!(expires > SystemTime::now(), "the CA in {} has expired: replace it", certificate_file.display());
             let issuer = Issuer::from_ca_cert_der(&der, key);
             let issuer = issuer.with_context(|| format!("cannot use the CA in {}", certificate_file.display()))?;
-            return Ok(Authority { issuer, expires, trusted_names });
+            let name = certificate.tbs_certificate().subject().clone();
+            let trusted = TrustedCertificates::load(&Store::from(certificate_file))?;
+            let verifier = ServerVerifier { trusted, checks_dialed_host: true, accepts_common_name: false };
+            return Ok(Authority { issuer, name, verifier, expires, trusted_names });
         }
         bail!("{} is not the key of a certificate in {}", key_file.display(), certificate_file.display())
     }
@@ -93,10 +109,6 @@ impl Authority {
     /// Whether the CA that has issued this certificate is still in the file.
     pub(super) fn has_issuer_of(&self, certificate: &HostCertificate) -> bool {
         self.trusted_names.contains(&certificate.issuer_name)
-    }
-
-    pub(super) fn key_pem(&self) -> String {
-        self.issuer.key().serialize_pem()
     }
 
     /// Signs a certificate for a host with these names. It ends no later than the CA does.
@@ -107,15 +119,41 @@ impl Authority {
         let mut names: Vec<String> = names.iter().map(Host::to_string).collect();
         names.sort();
         names.dedup();
-        params.subject_alt_names = CertificateParams::new(names)?.subject_alt_names;
+        params.subject_alt_names = CertificateParams::new(names.clone())?.subject_alt_names;
         params.is_ca = IsCa::ExplicitNoCa;
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         // A server is a client of the other servers.
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
         // Strict verifiers, such as that of Python 3.13, require it.
         params.use_authority_key_identifier_extension = true;
-        let certificate = params.signed_by(key, &self.issuer).context("cannot sign a certificate")?;
-        Ok(Issued { pem: certificate.pem(), expires })
+        let certificate = self.sign(&params, key).context("cannot sign a certificate")?;
+        self.verify(&certificate, &names)
+            .with_context(|| format!("servers would refuse a certificate of this CA for {}", names.join(", ")))?;
+        let pem = pem::encode_string("CERTIFICATE", LineEnding::LF, &certificate)?;
+        Ok(Issued { pem, expires })
+    }
+
+    /// rcgen keeps one value for each type in a name, so it would shorten `DC=example,DC=corp,CN=CA`. Hence this puts
+    /// the exact name of the CA into rcgen's certificate, and signs that again.
+    fn sign(&self, params: &CertificateParams, key: &impl PublicKeyData) -> anyhow::Result<CertificateDer<'static>> {
+        let draft = Certificate::from_der(params.signed_by(key, &self.issuer)?.der())?;
+        let mut fields = Vec::<Any>::from_der(&draft.tbs_certificate().to_der()?)?;
+        fields[ISSUER_FIELD] = Any::from_der(&self.name.to_der()?)?;
+        let content = fields.to_der()?;
+        let algorithm = draft.signature_algorithm().to_der()?;
+        let signature = BitString::from_bytes(&self.issuer.key().sign(&content)?)?.to_der()?;
+        let parts = vec![Any::from_der(&content)?, Any::from_der(&algorithm)?, Any::from_der(&signature)?];
+        Ok(parts.to_der()?.into())
+    }
+
+    fn verify(&self, certificate: &CertificateDer<'_>, names: &[String]) -> anyhow::Result<()> {
+        for name in names {
+            match self.verifier.verify(certificate, &[], &ServerName::try_from(name.as_str())?, UnixTime::now()) {
+                Err(rustls::Error::InvalidCertificate(reason)) => bail!(refusal::explain_certificate(&reason)),
+                verified => verified?,
+            }
+        }
+        Ok(())
     }
 }
 

@@ -72,9 +72,7 @@ impl OperatorDirectory {
     /// Creates the directory, with a new CA and a new key for tokens.
     pub(super) fn create(&self) -> anyhow::Result<Authority> {
         new_files::create_private_directory(&self.0)?;
-        let (authority, certificate) = Authority::generate()?;
-        new_files::write_secret(&self.ca_key(), authority.key_pem())?;
-        new_files::write_public(&self.ca_certificate(), certificate)?;
+        let authority = Authority::create(&self.ca_certificate(), &self.ca_key())?;
         quorate_auth::generate_key(&self.0.join(ISSUER)).map_err(|error| anyhow!(error))?;
         Ok(authority)
     }

@@ -165,13 +165,42 @@ fn renewal_replaces_only_certificates_and_keeps_the_old_ones() {
 #[test]
 fn renewal_uses_the_ca_of_the_key_and_ends_with_it() {
     let (_dir, mut terminal) = terminal();
-    terminal.run("quorate init --dir e a");
-    terminal.run(
-        "openssl req -x509 -newkey rsa:2048 -nodes -days 30 -subj '/O=Example/CN=Own CA' \
-         -addext keyUsage=critical,keyCertSign -keyout e/operator/ca.key -out e/hosts/a/ca.pem",
-    );
-    terminal.run("cat e/hosts/a/ca.pem >> e/operator/ca.pem && quorate init --dir e --renew");
-    assert!(verify(&mut terminal, "a", "a"));
-    let [ca, server] = ["ca", "server"].map(|name| format!("openssl x509 -noout -enddate -in e/hosts/a/{name}.pem"));
+    terminal.run("quorate init --dir e a.example");
+    use_own_ca(&mut terminal, "-subj '/O=Example/CN=Own CA'");
+    terminal.run("quorate init --dir e --renew");
+    assert!(verify(&mut terminal, "a.example", "a.example"));
+    let [ca, server] = ["ca", "server"].map(|name| format!("openssl x509 -noout -enddate -in e/hosts/*/{name}.pem"));
     assert_eq!(terminal.run(&server), terminal.run(&ca));
+}
+
+/// Adds a CA to `e/operator`, and makes it the only one that the host `a.example` trusts.
+fn use_own_ca(terminal: &mut Terminal, options: &str) {
+    terminal.run(&format!(
+        "openssl req -x509 -newkey rsa:2048 -nodes -days 30 -addext keyUsage=critical,keyCertSign {options} \
+         -keyout e/operator/ca.key -out e/hosts/a.example/ca.pem"
+    ));
+    terminal.run("cat e/hosts/a.example/ca.pem >> e/operator/ca.pem");
+}
+
+#[test]
+fn certificates_name_a_ca_whose_name_repeats_a_type() {
+    let (_dir, mut terminal) = terminal();
+    terminal.run("quorate init --dir e a.example");
+    use_own_ca(&mut terminal, "-subj /DC=example/DC=corp/OU=IT/OU=Security/CN=CA");
+    terminal.run("quorate init --dir e --renew && quorate init --dir e --renew && quorate init --dir e --add b");
+    assert!(verify(&mut terminal, "a.example", "a.example"));
+    assert!(verify(&mut terminal, "b", "b"));
+}
+
+#[test]
+fn no_certificate_is_written_that_the_ca_may_not_sign() {
+    let (_dir, mut terminal) = terminal();
+    terminal.run("quorate init --dir e a.example");
+    use_own_ca(&mut terminal, "-subj /CN=CA -addext 'nameConstraints=critical,permitted;DNS:example'");
+    let before = terminal.run(STATE);
+    terminal.run_failing("quorate init --dir e --add b.test", 1, "name constraints");
+    terminal.run_failing("quorate init --dir e --renew --alt-name lb.test", 1, "a.example, lb.test");
+    assert_eq!(terminal.run(STATE), before);
+    terminal.run("quorate init --dir e --renew");
+    assert!(verify(&mut terminal, "a.example", "a.example"));
 }

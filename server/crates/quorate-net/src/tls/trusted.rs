@@ -46,6 +46,8 @@ pub(super) enum Unsuitable {
          CA certificate of version 3, for example with openssl req -x509"
     )]
     Version1Authority,
+    #[error("the name constraints of its authority do not allow all its names")]
+    NameConstraints,
     #[error("{0}")]
     Other(webpki::Error),
 }
@@ -140,6 +142,7 @@ fn to_certificate_error(error: webpki::Error) -> CertificateError {
         webpki::Error::RequiredEkuNotFoundContext(_) => CertificateError::InvalidPurpose,
         webpki::Error::CaUsedAsEndEntity => Unsuitable::Authority.into(),
         webpki::Error::UnsupportedCertVersion => Unsuitable::Version1.into(),
+        webpki::Error::NameConstraintViolation => Unsuitable::NameConstraints.into(),
         error => Unsuitable::Other(error).into(),
     }
 }
