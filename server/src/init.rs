@@ -11,6 +11,7 @@ mod host_directory;
 mod new_files;
 mod next_steps;
 mod operator_directory;
+mod replacement;
 
 use std::io::{self, Write as _};
 use std::path::PathBuf;
@@ -23,7 +24,7 @@ use quorate_cli::{Failure, OutputFormat, print_message};
 use quorate_types::ServerId;
 
 use self::configuration::Configuration;
-pub(crate) use self::ensemble_directory::EnsembleDirectory;
+pub(crate) use self::ensemble_directory::{EnsembleDirectory, Keys};
 pub(crate) use self::host::Host;
 pub(crate) use self::host_directory::HostDirectory;
 pub(crate) use self::operator_directory::{OperatorDirectory, User};
@@ -37,6 +38,7 @@ Examples:
   quorate init 10.0.0.1 10.0.0.2 10.0.0.3 --alt-name quorate.example
   quorate init --add d.example      files for one more server
   quorate init --renew              new certificates for all hosts
+  quorate init --renew b.example --new-key    for a host that has lost its key
 
 Each host gets a directory with its configuration, its certificate and its key.
 The directory `operator` has the keys of the CA and for tokens. The command
@@ -76,6 +78,10 @@ pub(crate) struct Init {
     /// Replace the certificates of the hosts, by default of all, and keep the old ones beside them
     #[arg(long)]
     renew: bool,
+
+    /// With --renew: also replace the keys of the hosts
+    #[arg(long, requires = "renew")]
+    new_key: bool,
 }
 
 impl Init {
@@ -136,7 +142,11 @@ impl Init {
 
     fn renew_certificates(&self, directory: &EnsembleDirectory) -> anyhow::Result<String> {
         let hosts = if self.hosts.is_empty() { directory.hosts()? } else { self.hosts.clone() };
-        let renewed = directory.renew(&hosts, &self.alt_names)?;
-        Ok(next_steps::after_renewal(directory, &renewed))
+        let keys = if self.new_key { Keys::Replace } else { Keys::Keep };
+        let renewed = directory.renew(&hosts, &self.alt_names, keys)?;
+        Ok(match keys {
+            Keys::Keep => next_steps::after_renewal(directory, &renewed),
+            Keys::Replace => next_steps::after_new_keys(directory, &renewed),
+        })
     }
 }

@@ -13,7 +13,7 @@ use anyhow::Context as _;
 use quorate_client::{Builder, Client, Reason, Tls};
 use quorate_server::config::quote_absolute;
 
-use crate::init::{EnsembleDirectory, Host, HostDirectory, OperatorDirectory, User};
+use crate::init::{EnsembleDirectory, Host, HostDirectory, Keys, OperatorDirectory, User};
 
 const HOST: Host = Host::Address(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST));
 
@@ -41,7 +41,7 @@ impl Security {
         if !directory.has_ensemble() {
             directory.create(&[HOST], &[Host::Name("localhost".to_owned())], |_| Ok(()))?;
         } else if directory.certificate_expiry(&HOST)? < SystemTime::now() + RENEWAL_MARGIN {
-            directory.renew(&[HOST], &[])?;
+            directory.renew(&[HOST], &[], Keys::Keep)?;
         }
         Ok(Security { data_dir: data_dir.to_owned(), host: directory.host(&HOST), operator: directory.operator() })
     }

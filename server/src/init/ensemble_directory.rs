@@ -19,12 +19,13 @@ use anyhow::{Context as _, bail, ensure};
 use quorate_types::ServerId;
 use tempfile::TempDir;
 
-use super::authority::HostCertificate;
+use super::authority::{self, HostCertificate};
 use super::configuration::Configuration;
 use super::host::{self, Host};
 use super::host_directory::HostDirectory;
 use super::new_files;
 use super::operator_directory::OperatorDirectory;
+use super::replacement::{self, Replacement};
 
 pub(crate) struct EnsembleDirectory(PathBuf);
 
@@ -43,6 +44,14 @@ pub(crate) struct Renewed {
     pub(super) expires: SystemTime,
     /// The file that has the old certificate now.
     pub(super) old_file: PathBuf,
+}
+
+/// What a renewal does with the keys of the hosts.
+#[derive(Clone, Copy)]
+pub(crate) enum Keys {
+    /// A server then needs only one file, and never sees a certificate that does not fit its key.
+    Keep,
+    Replace,
 }
 
 impl EnsembleDirectory {
@@ -159,7 +168,7 @@ impl EnsembleDirectory {
         let target = self.host(host);
         ensure!(
             target.path().symlink_metadata().is_err(),
-            "{} exists already. For a new certificate, use --renew {host}",
+            "{} exists already. For a new certificate, use --renew {host}. If the host has lost its key, add --new-key",
             target.path().display()
         );
         if let Err(reason) = host::check_list(&with_host(host, &hosts)) {
@@ -216,12 +225,12 @@ impl EnsembleDirectory {
         Ok(lists[0].iter().filter(is_shared).cloned().collect())
     }
 
-    /// Replaces the certificates of these hosts. A new certificate has the key and the names of the old one, so a
-    /// server needs only this one file, and never sees a certificate that does not fit its key.
-    pub(crate) fn renew(&self, hosts: &[Host], alt_names: &[Host]) -> anyhow::Result<Vec<Renewed>> {
+    /// Replaces the certificates of these hosts. A new certificate has the names of the old one.
+    pub(crate) fn renew(&self, hosts: &[Host], alt_names: &[Host], keys: Keys) -> anyhow::Result<Vec<Renewed>> {
         let _lock = self.lock()?;
         let authority = self.operator().authority()?;
         let (_temporary, staged) = self.stage()?;
+        let mut replacements = Vec::new();
         let mut renewed = Vec::new();
         for host in hosts {
             let directory = self.host(host);
@@ -236,32 +245,24 @@ impl EnsembleDirectory {
                 self.operator().ca_certificate().display()
             );
             let names = [old.names, with_host(host, alt_names)].concat();
-            let new = authority.issue(&names, &old.public_key)?;
-            new_files::create_private_directory(staged.host(host).path())?;
-            new_files::write_public(&staged.host(host).certificate(), new.pem)?;
-            renewed.push(Renewed { host: host.clone(), expires: new.expires, old_file: unused_name(&directory) });
-        }
-
-        for (index, renewal) in renewed.iter().enumerate() {
-            if let Err(error) = self.replace_certificate(renewal, &staged) {
-                for done in &renewed[..index] {
-                    let _ = fs::rename(&done.old_file, self.host(&done.host).certificate());
+            let staged = staged.host(host);
+            new_files::create_private_directory(staged.path())?;
+            let new = match keys {
+                Keys::Keep => authority.issue(&names, &old.public_key)?,
+                Keys::Replace => {
+                    let key = authority::generate_key()?;
+                    new_files::write_secret(&staged.key(), key.serialize_pem())?;
+                    replacements.push(Replacement::new(staged.key(), directory.key()));
+                    authority.issue(&names, &key)?
                 }
-                return Err(error);
-            }
+            };
+            new_files::write_public(&staged.certificate(), new.pem)?;
+            let replacement = Replacement::new(staged.certificate(), directory.certificate());
+            renewed.push(Renewed { host: host.clone(), expires: new.expires, old_file: replacement.old_file.clone() });
+            replacements.push(replacement);
         }
+        replacement::apply_all(&replacements)?;
         Ok(renewed)
-    }
-
-    /// At every moment, the host has a whole certificate.
-    fn replace_certificate(&self, renewal: &Renewed, staged: &EnsembleDirectory) -> anyhow::Result<()> {
-        let certificate = self.host(&renewal.host).certificate();
-        let replaced = new_files::copy(&certificate, &renewal.old_file)
-            .and_then(|()| move_into_place(&staged.host(&renewal.host).certificate(), &certificate));
-        if replaced.is_err() {
-            let _ = fs::remove_file(&renewal.old_file);
-        }
-        replaced
     }
 
     fn require_ensemble(&self) -> anyhow::Result<()> {
@@ -293,12 +294,6 @@ impl EnsembleDirectory {
 
 fn with_host(host: &Host, others: &[Host]) -> Vec<Host> {
     std::iter::once(host).chain(others).cloned().collect()
-}
-
-/// Returns the first free name of `server.pem.old-1`, `server.pem.old-2` and so on.
-fn unused_name(directory: &HostDirectory) -> PathBuf {
-    let mut names = (1_u64..).map(|number| directory.certificate().with_added_extension(format!("old-{number}")));
-    names.find(|name| name.symlink_metadata().is_err()).expect("a directory has a limited number of files")
 }
 
 /// Renames a file or a directory. A directory never replaces one that has files.

@@ -2,7 +2,7 @@
 
 use std::fs::{DirBuilder, File};
 use std::io::Write as _;
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::Path;
 
 use anyhow::Context as _;
@@ -19,6 +19,13 @@ pub(super) fn write_public(path: &Path, content: impl AsRef<[u8]>) -> anyhow::Re
 pub(super) fn copy(from: &Path, to: &Path) -> anyhow::Result<()> {
     let content = std::fs::read(from).with_context(|| format!("cannot read {}", from.display()))?;
     write_public(to, content)
+}
+
+/// Copies a file that may be a secret.
+pub(super) fn copy_with_mode(from: &Path, to: &Path) -> anyhow::Result<()> {
+    let cannot_read = || format!("cannot read {}", from.display());
+    let mode = std::fs::metadata(from).with_context(cannot_read)?.mode();
+    write(to, &std::fs::read(from).with_context(cannot_read)?, mode)
 }
 
 pub(super) fn create_private_directory(path: &Path) -> anyhow::Result<()> {

@@ -98,16 +98,16 @@ Then add the host to QUORATE_SERVER of your clients, and in
 }
 
 pub(super) fn after_renewal(directory: &EnsembleDirectory, renewed: &[Renewed]) -> String {
-    let mut summary = String::new();
+    let summary = summary_of(renewed);
     let mut copies = String::new();
-    for Renewed { host, expires, old_file } in renewed {
-        summary += &format!("{host} has a certificate until {}.\n", date_of(*expires));
-        summary += &format!("The old one is in {}.\n", old_file.display());
+    for Renewed { host, .. } in renewed {
         copies += &copy_command(&directory.host(host).certificate(), host, "server.pem");
     }
     format!(
         "\
-{summary}
+{summary}\
+Keys stay the same. If a host has lost its key, renew it with --new-key instead.
+
 1. Copy each host its certificate:
 
 {copies}
@@ -116,6 +116,44 @@ pub(super) fn after_renewal(directory: &EnsembleDirectory, renewed: &[Renewed]) 
     sudo install -g quorate -m 640 server.pem /etc/quorate/ && rm server.pem
 "
     )
+}
+
+pub(super) fn after_new_keys(directory: &EnsembleDirectory, renewed: &[Renewed]) -> String {
+    let summary = summary_of(renewed);
+    let mut copies = String::new();
+    for Renewed { host, .. } in renewed {
+        copies += &copy_command(directory.host(host).path(), host, COPIED);
+    }
+    let start = start_commands();
+    format!(
+        "\
+{summary}\
+An old certificate stays valid until it expires. If its key was stolen, replace
+the CA instead.
+
+1. Copy each host its files:
+
+{copies}
+2. On each host that still has its configuration, install the key and the
+certificate. A running server uses them within seconds, without a restart:
+
+    sudo install -g quorate -m 640 {COPIED}/server.key {COPIED}/server.pem /etc/quorate/
+    rm -r {COPIED}
+
+On a new machine, install Quorate's Debian package and all files instead, and
+start the server. It copies the data of the others:
+
+{start}"
+    )
+}
+
+fn summary_of(renewed: &[Renewed]) -> String {
+    let mut summary = String::new();
+    for Renewed { host, expires, old_file } in renewed {
+        summary += &format!("{host} has a certificate until {}.\n", date_of(*expires));
+        summary += &format!("The old one is in {}.\n", old_file.display());
+    }
+    summary
 }
 
 /// Returns an indented line that copies a file or a directory to the user's home on a host.

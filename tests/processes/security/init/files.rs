@@ -163,6 +163,28 @@ fn renewal_replaces_only_certificates_and_keeps_the_old_ones() {
 }
 
 #[test]
+fn new_keys_replace_the_old_ones_of_all_hosts_or_of_none() {
+    let (_dir, mut terminal) = terminal();
+    terminal.run("umask 0 && quorate init --dir e a b c --alt-name lb && cp -a e first && rm e/hosts/b/server.key");
+    terminal.run_failing("quorate init --dir e --new-key", 2, "--renew");
+
+    terminal.run("mv e/hosts/c/server.key kept && mkdir e/hosts/c/server.key");
+    let before = terminal.run(STATE);
+    terminal.run_failing("quorate init --dir e --renew --new-key", 1, "e/hosts/c/server.key");
+    assert_eq!(terminal.run(STATE), before);
+
+    terminal.run("quorate init --dir e --renew a b --new-key");
+    terminal.run("cmp first/hosts/a/server.key e/hosts/a/server.key.old-1");
+    assert_eq!(terminal.run("stat -c %a e/hosts/[ab]/server.key* | xargs"), "600 600 600");
+    for host in ["a", "b"] {
+        assert!(verify(&mut terminal, host, host) && verify(&mut terminal, host, "lb"));
+        let certified = terminal.run(&format!("openssl x509 -pubkey -noout -in e/hosts/{host}/server.pem"));
+        assert_eq!(certified, terminal.run(&format!("openssl pkey -pubout -in e/hosts/{host}/server.key")));
+        assert_ne!(certified, terminal.run(&format!("openssl pkey -pubout -in first/hosts/{host}/server.key")));
+    }
+}
+
+#[test]
 fn renewal_uses_the_ca_of_the_key_and_ends_with_it() {
     let (_dir, mut terminal) = terminal();
     terminal.run("quorate init --dir e a.example");

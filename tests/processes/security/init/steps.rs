@@ -43,11 +43,16 @@ impl Site {
     /// Runs a command of `quorate init` for these hosts, and then the steps that it prints. Returns the number of
     /// commands besides those that copy files and start servers.
     fn follow(&mut self, init: &str, hosts: &[&str]) -> usize {
+        self.follow_where(init, hosts, |_| true)
+    }
+
+    /// Like `follow`, but only with the steps whose text applies.
+    fn follow_where(&mut self, init: &str, hosts: &[&str], applies: impl Fn(&str) -> bool) -> usize {
         let instructions = self.terminal.run(init);
         assert_eq!(Server::find_secret(&instructions), None);
         let mut count = 1;
-        for (text, command) in commands_in(&instructions) {
-            if text.contains("On each host") || text.contains("On the host") {
+        for (text, command) in commands_in(&instructions).into_iter().filter(|(text, _)| applies(text)) {
+            if ["On each host", "On the host", "On a new machine"].iter().any(|place| text.contains(place)) {
                 self.run_on(hosts, &command);
                 continue;
             }
@@ -71,6 +76,11 @@ impl Site {
                 command => drop(self.terminal.run(command)),
             }
         }
+    }
+
+    fn wait_for_new_certificate(&mut self, host: &str) {
+        let new = format!("$(openssl x509 -noout -serial -in quorate-ensemble/hosts/{host}/server.pem)");
+        self.terminal.wait_for(&format!(r#"[ "$({})" = "{new}" ]"#, serial_command(host)));
     }
 
     /// Returns the serial number of the certificate that a host presents, after a strict verification.
@@ -111,8 +121,7 @@ fn printed_steps_found_an_ensemble_add_a_host_and_renew_the_certificates() {
     let old: Vec<String> = hosts.iter().map(|host| site.serial_at(host)).collect();
     site.follow("quorate init --renew", &hosts);
     for (host, old) in hosts.iter().zip(old) {
-        let new = format!("$(openssl x509 -noout -serial -in quorate-ensemble/hosts/{host}/server.pem)");
-        site.terminal.wait_for(&format!(r#"[ "$({})" = "{new}" ]"#, serial_command(host)));
+        site.wait_for_new_certificate(host);
         assert_ne!(site.serial_at(host), old);
     }
     site.terminal.run("quorate --server https://d.example:7181 put /renewed yes");
@@ -137,6 +146,25 @@ fn offline_commands_of_root_leave_the_data_to_the_service() {
     site.run_on(&host, "systemctl stop quorate && chown root:quorate /var/lib/quorate && chmod g+w /var/lib/quorate");
     site.run_on(&host, "quorate set-aside /var/lib/quorate && quorate recover /var/lib/quorate/set-aside-1 --yes");
     site.run_on(&host, has_no_file_of_root);
+}
+
+#[test]
+fn printed_steps_give_a_new_key_to_a_new_machine_and_to_a_running_server() {
+    let Some(()) = enter_own_network(vec![()], 1) else { return };
+    let mut site = Site::new();
+    site.follow("quorate init a.example b.example c.example", &FOUNDERS);
+    site.terminal.run("rm quorate-ensemble/hosts/b.example/server.key");
+    site.run_on(&["b.example"], "systemctl stop quorate && rm -r /etc/quorate/* /var/lib/quorate/*");
+
+    site.terminal.run_failing("quorate init --add b.example", 1, "--new-key");
+    site.follow_where("quorate init --renew b.example --new-key", &["b.example"], |text| !text.contains("still has"));
+    site.wait_until_ready(&["b.example"]);
+    assert_eq!(site.terminal.run("quorate --server https://b.example:7181 get /color"), "blue");
+
+    site.follow_where("quorate init --renew c.example --new-key", &["c.example"], |text| !text.contains("new machine"));
+    site.wait_for_new_certificate("c.example");
+    site.terminal.run(BECOME_OPERATOR);
+    site.terminal.wait_for(r#"quorate status --output json | grep '"problems":\[]'"#);
 }
 
 #[test]
