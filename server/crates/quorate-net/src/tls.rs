@@ -14,12 +14,14 @@
 //! | [`refusal`] | why a handshake was refused, in words |
 //! | [`io`] | a byte stream with or without TLS |
 //! | [`subject`] | the identity in a client's certificate |
+//! | [`defect`] | why other servers would refuse the certificate of this one |
 //! | [`file_status`] | expiry of the certificates in use, and files that cannot be used |
 //!
 //! Servers use TLS 1.3 among themselves. The APIs also accept TLS 1.2, with forward secrecy and authenticated encryption.
 
 pub mod acceptor;
 mod client_verifier;
+pub mod defect;
 pub mod file_status;
 pub mod files;
 pub mod io;

@@ -22,7 +22,7 @@ use super::limits;
 use super::route::{ROUND_TRIPS, Route};
 use super::shared::Shared;
 use super::socket::{Io, Socket};
-use super::tls::MISMATCH_REMEDY;
+use super::tls::{MISMATCH_REMEDY, Tls};
 
 #[derive(Debug, Error)]
 pub(super) enum DialError {
@@ -36,6 +36,8 @@ pub(super) enum DialError {
     Tls { address: SocketAddr, source: io::Error },
     #[error("{address} uses TLS, but this server does not: {MISMATCH_REMEDY}")]
     UnexpectedTls { address: SocketAddr },
+    #[error("{address} has closed the connection after the TLS handshake; {defect}")]
+    OwnCertificate { address: SocketAddr, defect: String },
     #[error("call to {address} failed: {source}")]
     Call { address: SocketAddr, source: CallError },
     /// The reply to the hello is malformed.
@@ -60,7 +62,12 @@ impl DialError {
     fn is_mistake(&self) -> bool {
         matches!(
             self,
-            Self::Refused { .. } | Self::Tls { .. } | Self::UnexpectedTls { .. } | Self::Reply { .. } | Self::NoAddress
+            Self::Refused { .. }
+                | Self::Tls { .. }
+                | Self::UnexpectedTls { .. }
+                | Self::OwnCertificate { .. }
+                | Self::Reply { .. }
+                | Self::NoAddress
         )
     }
 
@@ -317,13 +324,18 @@ impl Dial<'_> {
             None => Io::Left(socket),
             Some(tls) => tls.connect(name, socket).await.map_err(|source| DialError::Tls { address, source })?,
         };
-        let (call_error, began) = (|source| DialError::Call { address, source }, Instant::now());
+        // In TLS 1.3, the other end verifies the certificate of this one only now.
+        let call_error = |source| match shared.tls.as_ref().and_then(Tls::defect) {
+            Some(defect) if matches!(source, CallError::Http(_)) => DialError::OwnCertificate { address, defect },
+            _ => DialError::Call { address, source },
+        };
+        let began = Instant::now();
         let mut call = Call::dial(io, purpose.kind()).await.map_err(call_error)?;
         let mut out = PiecesMut::default();
         let hello = v1::Hello { features: shared.features.bits(), ..hello::hello(shared.identity, to) };
         purpose.put_hello(hello, &mut out);
         call.send(&mut out).map_err(call_error)?;
-        let reply = call.next().await.map_err(call_error)?.ok_or(call_error(CallError::Ended))?;
+        let reply = call.next().await.map_err(call_error)?.ok_or_else(|| call_error(CallError::Ended))?;
         let reply = purpose.decode_reply(reply).map_err(|source| DialError::Reply { address, source })?;
         hello::check_reply(shared.identity, to, &reply).map_err(|refusal| DialError::Refused { address, refusal })?;
         Ok((call, Dialed { reply, connect, hello: began.elapsed() }))

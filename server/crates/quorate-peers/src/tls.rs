@@ -6,6 +6,8 @@
 use std::io;
 use std::sync::Arc;
 
+use quorate_net::tls::defect::Defect;
+use quorate_net::tls::file_status::Problem;
 use quorate_net::tls::rotating::Rotating;
 use quorate_net::tls::server_verifier::{ServerVerifier, is_name_mismatch};
 use quorate_net::tls::trusted::TrustedCertificates;
@@ -61,6 +63,8 @@ struct Endpoints {
     acceptor: TlsAcceptor,
     /// Verifies the certificates of servers that connect, with [`NameCheck::Mutual`].
     caller_verifier: Option<Arc<ServerVerifier>>,
+    /// The certificate of this server, and its intermediate certificates.
+    chain: Arc<[CertificateDer<'static>]>,
 }
 
 /// The certificate of a server that has connected, which must be valid for the host of the server's address.
@@ -75,12 +79,23 @@ pub(super) struct CallerCertificate {
 pub struct Tls {
     endpoints: Arc<Rotating<Endpoints>>,
     file_status: FileStatus,
+    /// The [`Defect`] of the certificate in use.
+    defect: Arc<Problem>,
 }
 
 impl PeerTlsFiles {
     /// Checks that the files can be used.
     pub fn check(&self) -> Result<(), TlsError> {
         self.endpoints(tls::VERSIONS).map(drop)
+    }
+
+    /// Checks that the other servers would accept the certificate. A server starts in spite of this error, because they
+    /// may trust other CAs than it does.
+    pub fn check_own_certificate(&self) -> Result<(), TlsError> {
+        match Defect::find(&self.cert.certificates()?, &TrustedCertificates::load(&self.ca)?) {
+            Some(defect) => Err(TlsError::unusable(&self.cert.path, defect)),
+            None => Ok(()),
+        }
     }
 
     /// Performs the handshake with one of ZooKeeper's servers at `address`, with the present content of the files.
@@ -106,16 +121,31 @@ impl PeerTlsFiles {
             checks_dialed_host: self.name_check != NameCheck::Off,
             accepts_common_name: self.accepts_common_name,
         });
+        let chain = self.cert.certificates()?;
         let mut client = ClientConfig::builder_with_provider(tls::provider())
             .with_protocol_versions(versions)
             .map_err(|error| TlsError::unusable(&self.cert.path, error))?
             .dangerous()
             .with_custom_certificate_verifier(Arc::<ServerVerifier>::clone(&verifier))
-            .with_client_auth_cert(self.cert.certificates()?, self.key.key()?)
+            .with_client_auth_cert(chain.clone(), self.key.key()?)
             .map_err(|error| files::key_pair_error(&self.cert, &self.key, error))?;
         client.alpn_protocols = vec![tls::H2.to_vec()];
         let caller_verifier = (self.name_check == NameCheck::Mutual).then_some(verifier);
-        Ok(Endpoints { connector: Arc::new(client).into(), acceptor: Arc::new(server).into(), caller_verifier })
+        let connector = Arc::new(client).into();
+        let acceptor = Arc::new(server).into();
+        Ok(Endpoints { connector, acceptor, caller_verifier, chain: chain.into() })
+    }
+
+    /// Also returns a lasting defect of the certificate. That is an error only if the previous certificate has none.
+    fn reload(&self, previous: Option<&Endpoints>) -> Result<(Endpoints, Option<Defect>), TlsError> {
+        let endpoints = self.endpoints(tls::VERSIONS)?;
+        let trusted = TrustedCertificates::load(&self.ca)?;
+        let Some(defect) = Defect::find(&endpoints.chain, &trusted) else { return Ok((endpoints, None)) };
+        // By the new CA file, so that the removal of a stolen CA takes effect in any case.
+        if previous.is_some_and(|previous| Defect::find(&previous.chain, &trusted).is_none()) {
+            return Err(TlsError::unusable(&self.cert.path, defect));
+        }
+        Ok((endpoints, Some(defect).filter(|defect| !defect.depends_on_time())))
     }
 
     /// Checks that the authority is not among those in `client_ca`, which sign certificates of clients.
@@ -138,16 +168,27 @@ impl PeerTlsFiles {
 impl Tls {
     /// Clones share the loaded certificates.
     pub fn load(files: &PeerTlsFiles) -> Result<Tls, TlsError> {
-        let paths = [&files.cert, &files.key, &files.ca].into_iter().flat_map(Store::paths).collect();
+        let paths: Vec<_> = [&files.cert, &files.key, &files.ca].into_iter().flat_map(Store::paths).collect();
         let files = files.clone();
         let file_status = FileStatus::default();
         let updated = file_status.clone();
-        let endpoints = Rotating::new("peers", &file_status, paths, move || {
-            let endpoints = files.endpoints(tls::VERSIONS)?;
-            updated.set_chain(&files.cert.certificates()?);
+        let defect = file_status.add_file();
+        let problem = Arc::clone(&defect);
+        let endpoints = Rotating::load("peers", &file_status, move |list, previous| {
+            for path in &paths {
+                list.add(path);
+            }
+            let (endpoints, defect) = files.reload(previous)?;
+            updated.set_chain(&endpoints.chain);
+            *problem.lock() = defect.map(|defect| format!("{}: {defect}", files.cert.path.display()));
             Ok(endpoints)
         })?;
-        Ok(Tls { endpoints: Arc::new(endpoints), file_status })
+        Ok(Tls { endpoints: Arc::new(endpoints), file_status, defect })
+    }
+
+    /// Returns why the other servers would refuse the certificate in use, with the name of its file.
+    pub(super) fn defect(&self) -> Option<String> {
+        self.defect.lock().clone()
     }
 
     /// Returns the status of this server's certificate.

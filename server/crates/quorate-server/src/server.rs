@@ -66,14 +66,13 @@ pub struct Server {
 }
 
 impl Server {
-    /// Checks that the certificates and keys of the configuration can be used. For the keys of issuers, this is
-    /// stricter than [`Server::start`].
+    /// Checks that the certificates and keys of the configuration can be used. For the keys of issuers and the
+    /// certificate for other servers, this is stricter than [`Server::start`].
     pub fn check_certificates(config: &Config) -> Result<(), StartError> {
         auth::check(config)?;
         grpc::load_acceptor(config)?;
         zookeeper::load_certificates(config)?;
-        peers::load_certificates(config)?;
-        Ok(())
+        peers::check_certificates(config)
     }
 
     /// Recovers the data directory, or initializes an empty one, and starts the gRPC and ZooKeeper APIs.

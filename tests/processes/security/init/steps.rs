@@ -168,6 +168,50 @@ fn printed_steps_give_a_new_key_to_a_new_machine_and_to_a_running_server() {
 }
 
 #[test]
+fn certificate_that_other_servers_would_refuse_is_noticed_before_a_restart() {
+    let Some(()) = enter_own_network(vec![()], 1) else { return };
+    let mut site = Site::new();
+    site.follow("quorate init a.example b.example c.example", &FOUNDERS);
+    site.terminal.run(&format!("{BECOME_OPERATOR} && quorate init --dir unknown a.example"));
+    let install = |site: &mut Site, ca: &str, purposes: &str| {
+        for host in FOUNDERS {
+            site.terminal.run(&format!(
+                "openssl req -x509 -subj /CN=server -key quorate-ensemble/hosts/{host}/server.key \
+                 -CA {ca}/operator/ca.pem -CAkey {ca}/operator/ca.key -addext basicConstraints=CA:FALSE \
+                 -addext subjectAltName=DNS:{host} -addext extendedKeyUsage={purposes} \
+                 -out .machines/{host}/etc/quorate/peer.pem"
+            ));
+        }
+    };
+    let restart = "systemctl stop quorate && systemctl start quorate";
+    let is_healthy = r#"quorate status --output json | grep '"problems":\[]'"#;
+    let check = "on a.example 'quorate serve --config /etc/quorate/quorate.toml --check'";
+    install(&mut site, "quorate-ensemble", "serverAuth,clientAuth");
+    site.run_on(
+        &FOUNDERS,
+        &format!(r#"sed -i "/^peer_tls_cert/s/server/peer/" /etc/quorate/quorate.toml && {restart}"#),
+    );
+    site.terminal.wait_for(is_healthy);
+    site.terminal.run(check);
+
+    let defects =
+        [("unknown", "serverAuth,clientAuth", "intermediate"), ("quorate-ensemble", "serverAuth", "clientAuth")];
+    for (ca, purposes, cause) in defects {
+        install(&mut site, ca, purposes);
+        site.terminal.run_failing(check, 70, cause);
+        site.terminal.wait_for(&format!("[ $(quorate status | grep -c '{cause}.*previous one stays in use') = 3 ]"));
+    }
+
+    // A server starts with such a certificate, because it may work with the others.
+    site.run_on(&FOUNDERS, restart);
+    site.terminal.wait_for("[ $(quorate status 2>&1 | grep -c 'after the TLS handshake') = 2 ]");
+    let (_, status) = site.terminal.attempt("quorate status");
+    assert!(status.contains("clientAuth") && !status.contains("recover"), "{status}");
+    install(&mut site, "quorate-ensemble", "serverAuth,clientAuth");
+    site.terminal.wait_for(is_healthy);
+}
+
+#[test]
 fn manual_leads_to_an_ensemble_that_keeps_callers_in_their_places() {
     let Some(()) = enter_own_network(vec![()], 1) else { return };
     let mut site = Site::new();

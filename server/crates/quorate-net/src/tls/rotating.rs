@@ -208,7 +208,7 @@ impl<T: Clone + Send + Sync + 'static, E: Display + Send + 'static> Rotating<T, 
         // Errors of TOML quote the line between their first and their last one, and it may have a secret.
         let error = error.to_string();
         let summary: Vec<&str> = error.lines().take(1).chain(error.lines().skip(1).last()).collect();
-        let risk = if uses_fallback { "" } else { ", or the server will not start again" };
+        let risk = if uses_fallback { "" } else { " before you restart the server" };
         let text = format!("{}; {effect}. Correct the file{risk}", summary.join(": "));
         if self.problem.lock().replace(text.clone()) != Some(text) {
             tracing::error!(purpose = self.purpose, %error, "cannot use a changed file; {effect}");

@@ -53,7 +53,7 @@ async fn rejects_servers_without_valid_certificate() {
     let server = start(2, files(&ours, "127.0.0.1", &ours)).await;
     // The impostor trusts this ensemble's authority, but has a certificate of another authority.
     let impostor = start(3, files(&other, "127.0.0.1", &ours)).await;
-    assert!(matches!(failure(&impostor, &server).await, DialError::Call { .. } | DialError::Tls { .. }));
+    assert!(matches!(failure(&impostor, &server).await, DialError::OwnCertificate { .. }));
     assert!(matches!(failure(&server, &impostor).await, DialError::Tls { .. }));
     // A valid certificate for another host.
     let elsewhere = start(4, files(&ours, "elsewhere.example", &ours)).await;

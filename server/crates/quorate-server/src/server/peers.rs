@@ -107,6 +107,12 @@ pub(super) fn load_certificates(config: &Config) -> Result<Option<Tls>, StartErr
     Ok(tls)
 }
 
+pub(super) fn check_certificates(config: &Config) -> Result<(), StartError> {
+    load_certificates(config)?;
+    let Some(files) = config.ensemble.as_ref().and_then(|ensemble| ensemble.tls.as_ref()) else { return Ok(()) };
+    files.check_own_certificate().map_err(StartError::PeerTls)
+}
+
 /// With an auth file, clients must not be able to join the ensemble as servers. So servers have to check the host names
 /// in each other's certificates, or the certificates of clients must have another authority.
 fn check_authorities(config: &Config) -> Result<(), StartError> {
