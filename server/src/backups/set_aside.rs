@@ -4,12 +4,13 @@
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use quorate_cli::{Failure, Printer};
 use quorate_storage::layout::{self, Name};
-use quorate_storage::{Disk as _, RealDisk, Replacement};
+use quorate_storage::{RealDisk, Replacement};
 use serde::Serialize;
 
 pub(super) const EXAMPLES: &str = "\
@@ -56,15 +57,14 @@ fn set_aside(dir: &Path) -> anyhow::Result<Option<PathBuf>> {
     if names_of_data(dir)?.is_empty() {
         return Ok(None);
     }
-    let disk = RealDisk::open_offline(dir)?;
-    let _locked = Replacement::lock(disk.clone())?;
+    let _locked = Replacement::lock(RealDisk::open_offline(dir)?)?;
     let names = names_of_data(dir)?;
     for name in &names {
         if let Name::Generation(generation) = Name::parse(name) {
             remove_if_present(&dir.join(layout::reserve(generation)))?;
         }
     }
-    let target = create_target(&disk, dir)?;
+    let target = create_target(dir)?;
     for name in names {
         fs::rename(dir.join(&name), target.join(&name))?;
     }
@@ -94,9 +94,12 @@ fn remove_if_present(path: &Path) -> io::Result<()> {
     }
 }
 
-fn create_target(disk: &RealDisk, dir: &Path) -> io::Result<PathBuf> {
-    let mut candidates = (1..=u32::MAX).map(|number| format!("{}{number}", layout::SET_ASIDE_PREFIX));
-    let name = candidates.find(|name| !dir.join(name).exists()).ok_or(ErrorKind::AlreadyExists)?;
-    disk.create_dir(&name)?;
-    Ok(dir.join(name))
+fn create_target(dir: &Path) -> io::Result<PathBuf> {
+    let mut candidates = (1..=u32::MAX).map(|number| dir.join(format!("{}{number}", layout::SET_ASIDE_PREFIX)));
+    let target = candidates.find(|path| !path.exists()).ok_or(ErrorKind::AlreadyExists)?;
+    fs::create_dir(&target)?;
+    // If root runs the command, the server's user can still recover the old data. Only root may change the owner.
+    let owner = fs::metadata(dir)?;
+    let _ = std::os::unix::fs::chown(&target, Some(owner.uid()), Some(owner.gid()));
+    Ok(target)
 }

@@ -6,6 +6,7 @@ use std::fs::File;
 use std::io;
 #[cfg(target_os = "linux")]
 use std::io::IoSlice;
+use std::num::NonZeroU32;
 use std::os::fd::OwnedFd;
 use std::os::unix::fs::{FileExt, fchown};
 use std::path::{Path, PathBuf};
@@ -40,7 +41,8 @@ pub struct RealDisk {
 
 #[derive(Clone, Copy, Debug)]
 struct Owner {
-    user: u32,
+    /// Never root.
+    user: NonZeroU32,
     group: u32,
 }
 
@@ -67,17 +69,18 @@ impl RealDisk {
     }
 
     /// Like [`RealDisk::open`], for a command that changes the directory of a stopped server. If root runs it, new
-    /// files belong to the owner of the data, or without data to that of the directory. Otherwise the server's user
-    /// could not read them.
+    /// files belong to the user who owns the data, or else the directory. Otherwise the server could not read them.
     pub fn open_offline(path: &Path) -> io::Result<RealDisk> {
         let disk = RealDisk::open(path)?;
         if !rustix::process::geteuid().is_root() {
             return Ok(disk);
         }
         // A volume often belongs to root, and lets the server's group write.
-        let stat = |name| rustix::fs::statat(&disk.root, name, AtFlags::empty());
-        let model = stat(layout::META).or_else(|_| stat(layout::LOCK)).or_else(|_| stat("."))?;
-        let owner = (model.st_uid != 0).then_some(Owner { user: model.st_uid, group: model.st_gid });
+        let owner_of = |name| {
+            let stat = rustix::fs::statat(&disk.root, name, AtFlags::empty()).ok()?;
+            Some(Owner { user: NonZeroU32::new(stat.st_uid)?, group: stat.st_gid })
+        };
+        let owner = [layout::META, layout::LOCK, "."].into_iter().find_map(owner_of);
         Ok(RealDisk { owner, ..disk })
     }
 
@@ -132,19 +135,17 @@ impl RealDisk {
     /// Fails for an existing name, so a link cannot make root give away a file elsewhere.
     fn create_at(&self, path: &str) -> io::Result<OwnedFd> {
         let file = self.open_at(path, OFlags::RDWR | OFlags::CREATE | OFlags::EXCL)?;
-        if let Some(owner) = self.owner {
-            owner.take(&file)?;
-        }
+        self.give_away(path, &file, AtFlags::empty())?;
         Ok(file)
     }
-}
 
-impl Owner {
-    fn take(self, file: &OwnedFd) -> io::Result<()> {
-        fchown(file, Some(self.user), Some(self.group)).map_err(|error| {
-            let text = format!("cannot give the file to user {}: {error}. Run the command as that user", self.user);
-            io::Error::new(error.kind(), text)
-        })
+    /// Gives a new file or directory to its owner. Removes it if that fails, because it would be in the server's way.
+    fn give_away(&self, path: &str, file: &OwnedFd, unlink_flags: AtFlags) -> io::Result<()> {
+        let Some(Owner { user, group }) = self.owner else { return Ok(()) };
+        let Err(error) = fchown(file, Some(user.get()), Some(group)) else { return Ok(()) };
+        rustix::fs::unlinkat(&self.root, path, unlink_flags)?;
+        let text = format!("cannot give the file to user {user}: {error}. Run the command as that user");
+        Err(io::Error::new(error.kind(), text))
     }
 }
 
@@ -218,8 +219,10 @@ impl Disk for RealDisk {
 
     fn create_dir(&self, dir: &str) -> io::Result<()> {
         rustix::fs::mkdirat(&self.root, dir, DIR_MODE)?;
-        let Some(owner) = self.owner else { return Ok(()) };
-        owner.take(&self.open_at(dir, OFlags::DIRECTORY | OFlags::NOFOLLOW)?)
+        if self.owner.is_none() {
+            return Ok(());
+        }
+        self.give_away(dir, &self.open_at(dir, OFlags::DIRECTORY | OFlags::NOFOLLOW)?, AtFlags::REMOVEDIR)
     }
 
     fn remove_dir(&self, dir: &str) -> io::Result<()> {

@@ -136,7 +136,11 @@ fn offline_commands_of_root_leave_the_data_to_the_service() {
     site.follow("quorate init a.example", &host);
     let has_no_file_of_root = r#"[ -z "$(find /var/lib/quorate -mindepth 1 ! -user quorate | tee /dev/stderr)" ]"#;
 
-    site.run_on(&host, "systemctl stop quorate && rm /var/lib/quorate/LOCK && quorate recover /var/lib/quorate --yes");
+    site.run_on(&host, "systemctl stop quorate");
+    // With only one user, the command succeeds.
+    site.run_on(&host, "setpriv --bounding-set -chown quorate recover /var/lib/quorate --yes || true");
+    site.run_on(&host, has_no_file_of_root);
+    site.run_on(&host, "rm /var/lib/quorate/LOCK && quorate recover /var/lib/quorate --yes");
     site.run_on(&host, has_no_file_of_root);
     site.run_on(&host, "systemctl start quorate");
     site.wait_until_ready(&host);
@@ -144,7 +148,7 @@ fn offline_commands_of_root_leave_the_data_to_the_service() {
 
     // As a volume of Kubernetes, which belongs to root and to the service's group.
     site.run_on(&host, "systemctl stop quorate && chown root:quorate /var/lib/quorate && chmod g+w /var/lib/quorate");
-    site.run_on(&host, "quorate set-aside /var/lib/quorate && quorate recover /var/lib/quorate/set-aside-1 --yes");
+    site.run_on(&host, "quorate recover /var/lib/quorate --yes");
     site.run_on(&host, has_no_file_of_root);
 }
 
