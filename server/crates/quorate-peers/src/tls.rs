@@ -7,14 +7,13 @@ use std::io;
 use std::sync::Arc;
 
 use quorate_net::tls::defect::Defect;
-use quorate_net::tls::file_status::Problem;
 use quorate_net::tls::rotating::Rotating;
 use quorate_net::tls::server_verifier::{ServerVerifier, is_name_mismatch};
 use quorate_net::tls::trusted::TrustedCertificates;
 use quorate_net::tls::{self, ClientVerification, FileStatus, Store, TlsError, TlsFiles, files, refusal};
 use quorate_types::ServerId;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::{ClientConfig, Error, InvalidMessage, SupportedProtocolVersion};
+use rustls::{ClientConfig, Error, InvalidMessage, ServerConfig, SupportedProtocolVersion};
 use tokio::net::TcpStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
@@ -61,10 +60,13 @@ pub struct PeerTlsFiles {
 struct Endpoints {
     connector: TlsConnector,
     acceptor: TlsAcceptor,
-    /// Verifies the certificates of servers that connect, with [`NameCheck::Mutual`].
-    caller_verifier: Option<Arc<ServerVerifier>>,
+    verifier: Arc<ServerVerifier>,
+    /// Whether `verifier` also applies to servers that connect: see [`NameCheck::Mutual`].
+    verifies_callers: bool,
     /// The certificate of this server, and its intermediate certificates.
     chain: Arc<[CertificateDer<'static>]>,
+    /// A lasting [`Defect`] of that certificate, with the name of its file.
+    defect: Option<String>,
 }
 
 /// The certificate of a server that has connected, which must be valid for the host of the server's address.
@@ -79,8 +81,6 @@ pub(super) struct CallerCertificate {
 pub struct Tls {
     endpoints: Arc<Rotating<Endpoints>>,
     file_status: FileStatus,
-    /// The [`Defect`] of the certificate in use.
-    defect: Arc<Problem>,
 }
 
 impl PeerTlsFiles {
@@ -130,22 +130,29 @@ impl PeerTlsFiles {
             .with_client_auth_cert(chain.clone(), self.key.key()?)
             .map_err(|error| files::key_pair_error(&self.cert, &self.key, error))?;
         client.alpn_protocols = vec![tls::H2.to_vec()];
-        let caller_verifier = (self.name_check == NameCheck::Mutual).then_some(verifier);
+        let verifies_callers = self.name_check == NameCheck::Mutual;
+        let defect = Defect::find(&chain, &verifier.trusted).filter(|defect| !defect.depends_on_time());
+        let defect = defect.map(|defect| format!("{}: {defect}", self.cert.path.display()));
         let connector = Arc::new(client).into();
         let acceptor = Arc::new(server).into();
-        Ok(Endpoints { connector, acceptor, caller_verifier, chain: chain.into() })
+        Ok(Endpoints { connector, acceptor, verifier, verifies_callers, chain: chain.into(), defect })
     }
 
-    /// Also returns a lasting defect of the certificate. That is an error only if the previous certificate has none.
-    fn reload(&self, previous: Option<&Endpoints>) -> Result<(Endpoints, Option<Defect>), TlsError> {
+    /// Keeps a good certificate in place of one with a defect. Also returns what an operator has to know.
+    fn reload(&self, previous: Option<&Endpoints>) -> Result<(Endpoints, Option<String>), TlsError> {
         let endpoints = self.endpoints(tls::VERSIONS)?;
-        let trusted = TrustedCertificates::load(&self.ca)?;
-        let Some(defect) = Defect::find(&endpoints.chain, &trusted) else { return Ok((endpoints, None)) };
-        // By the new CA file, so that the removal of a stolen CA takes effect in any case.
-        if previous.is_some_and(|previous| Defect::find(&previous.chain, &trusted).is_none()) {
-            return Err(TlsError::unusable(&self.cert.path, defect));
+        let trusted = &endpoints.verifier.trusted;
+        let Some(defect) = Defect::find(&endpoints.chain, trusted) else { return Ok((endpoints, None)) };
+        let Some(previous) = previous.filter(|previous| Defect::find(&previous.chain, trusted).is_none()) else {
+            let problem = endpoints.defect.clone().filter(|_| defect.is_certain());
+            return Ok((endpoints, problem));
+        };
+        let error = TlsError::unusable(&self.cert.path, defect);
+        if previous.verifier.trusted.certificates() == trusted.certificates() {
+            return Err(error);
         }
-        Ok((endpoints, Some(defect).filter(|defect| !defect.depends_on_time())))
+        // The removal of a stolen CA must not wait for a good certificate.
+        Ok((endpoints.with_certificate_of(previous), Some(format!("{error}; the previous one stays in use"))))
     }
 
     /// Checks that the authority is not among those in `client_ca`, which sign certificates of clients.
@@ -165,6 +172,18 @@ impl PeerTlsFiles {
     }
 }
 
+impl Endpoints {
+    fn with_certificate_of(self, other: &Endpoints) -> Endpoints {
+        let mut client = ClientConfig::clone(self.connector.config());
+        client.client_auth_cert_resolver = Arc::clone(&other.connector.config().client_auth_cert_resolver);
+        let mut server = ServerConfig::clone(self.acceptor.config());
+        server.cert_resolver = Arc::clone(&other.acceptor.config().cert_resolver);
+        let connector = Arc::new(client).into();
+        let acceptor = Arc::new(server).into();
+        Endpoints { connector, acceptor, chain: Arc::clone(&other.chain), defect: None, ..self }
+    }
+}
+
 impl Tls {
     /// Clones share the loaded certificates.
     pub fn load(files: &PeerTlsFiles) -> Result<Tls, TlsError> {
@@ -172,23 +191,22 @@ impl Tls {
         let files = files.clone();
         let file_status = FileStatus::default();
         let updated = file_status.clone();
-        let defect = file_status.add_file();
-        let problem = Arc::clone(&defect);
+        let reported = file_status.add_file();
         let endpoints = Rotating::load("peers", &file_status, move |list, previous| {
             for path in &paths {
                 list.add(path);
             }
-            let (endpoints, defect) = files.reload(previous)?;
+            let (endpoints, problem) = files.reload(previous)?;
             updated.set_chain(&endpoints.chain);
-            *problem.lock() = defect.map(|defect| format!("{}: {defect}", files.cert.path.display()));
+            *reported.lock() = problem;
             Ok(endpoints)
         })?;
-        Ok(Tls { endpoints: Arc::new(endpoints), file_status, defect })
+        Ok(Tls { endpoints: Arc::new(endpoints), file_status })
     }
 
     /// Returns why the other servers would refuse the certificate in use, with the name of its file.
     pub(super) fn defect(&self) -> Option<String> {
-        self.defect.lock().clone()
+        self.endpoints.current().defect
     }
 
     /// Returns the status of this server's certificate.
@@ -211,9 +229,9 @@ impl Tls {
 
     /// Performs the handshake with a server that has connected. Also returns its certificate if that must be verified.
     pub(super) async fn accept(&self, stream: Socket) -> io::Result<(Io, Option<CallerCertificate>)> {
-        let Endpoints { acceptor, caller_verifier, .. } = self.endpoints.current();
+        let Endpoints { acceptor, verifier, verifies_callers, .. } = self.endpoints.current();
         let stream = acceptor.accept(stream).await.map_err(explain)?;
-        let certificate = caller_verifier.map(|verifier| {
+        let certificate = verifies_callers.then(|| {
             let chain = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
             CallerCertificate { chain, verifier }
         });

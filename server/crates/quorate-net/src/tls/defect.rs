@@ -7,9 +7,9 @@ use std::fmt;
 
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::{CertificateError, Error};
-use webpki::KeyUsage;
+use webpki::{EndEntityCert, KeyUsage};
 use x509_cert::Certificate;
-use x509_cert::der::Decode as _;
+use x509_cert::der::{Decode as _, Encode as _};
 
 use super::refusal;
 use super::trusted::TrustedCertificates;
@@ -23,7 +23,7 @@ impl Defect {
     pub fn find(chain: &[CertificateDer<'_>], trusted: &TrustedCertificates) -> Option<Defect> {
         let (certificate, intermediates) = chain.split_first()?;
         // Only the others have to list such a certificate.
-        if is_self_issued(certificate) && !trusted.contains(certificate) {
+        if is_self_signed(certificate, trusted) && !trusted.contains(certificate) {
             return None;
         }
         let verify = |usage| trusted.verify(certificate, intermediates, usage, UnixTime::now());
@@ -31,6 +31,12 @@ impl Defect {
             Err(Error::InvalidCertificate(reason)) => Some(Defect(reason)),
             Ok(()) | Err(_) => None,
         }
+    }
+
+    /// Whether it holds even if the other servers trust other CAs than this one.
+    #[must_use]
+    pub fn is_certain(&self) -> bool {
+        self.0 != CertificateError::UnknownIssuer
     }
 
     /// Whether it depends on the clock, which may be wrong while a host starts.
@@ -51,7 +57,29 @@ impl fmt::Display for Defect {
     }
 }
 
-fn is_self_issued(certificate: &CertificateDer<'_>) -> bool {
-    let Ok(certificate) = Certificate::from_der(certificate) else { return false };
-    certificate.tbs_certificate().issuer() == certificate.tbs_certificate().subject()
+fn is_self_signed(der: &CertificateDer<'_>, trusted: &TrustedCertificates) -> bool {
+    let Ok(certificate) = Certificate::from_der(der) else { return false };
+    let Ok(content) = certificate.tbs_certificate().to_der() else { return false };
+    let Ok(signer) = EndEntityCert::try_from(der) else { return false };
+    let signature = certificate.signature().raw_bytes();
+    trusted.algorithms().all.iter().any(|algorithm| signer.verify_signature(*algorithm, &content, signature).is_ok())
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_fixtures::authority::Authority;
+    use rcgen::{CertificateParams, CertifiedIssuer, KeyPair};
+
+    use super::*;
+    use crate::tls::Store;
+
+    #[test]
+    fn only_its_own_signature_exempts_a_certificate() {
+        let trusted = TrustedCertificates::load(&Store::from(Authority::new().ca())).unwrap();
+        // Both certificates have the default name, as subject and as issuer.
+        let issuer = CertifiedIssuer::self_signed(CertificateParams::default(), KeyPair::generate().unwrap()).unwrap();
+        let issued = CertificateParams::default().signed_by(&KeyPair::generate().unwrap(), &issuer).unwrap();
+        assert!(Defect::find(std::slice::from_ref(issuer.der()), &trusted).is_none());
+        assert!(Defect::find(std::slice::from_ref(issued.der()), &trusted).is_some());
+    }
 }

@@ -46,7 +46,7 @@ pub(super) enum Unsuitable {
          CA certificate of version 3, for example with openssl req -x509"
     )]
     Version1Authority,
-    #[error("the name constraints of its authority do not allow all its names")]
+    #[error("the name constraints of its authority do not allow all its names, or use dirName, which is not supported")]
     NameConstraints,
     #[error("{0}")]
     Other(webpki::Error),
@@ -64,7 +64,8 @@ impl TrustedCertificates {
         Ok(TrustedCertificates { certificates: store.authorities()?, roots: store.roots()?, algorithms })
     }
 
-    pub(super) fn certificates(&self) -> &[CertificateDer<'static>] {
+    #[must_use]
+    pub fn certificates(&self) -> &[CertificateDer<'static>] {
         &self.certificates
     }
 

@@ -150,3 +150,38 @@ async fn reloads_changed_certificates() {
     server.set_addresses(&[(3, newcomer.address.to_string())]);
     assert!(dial::dial(&server.peers.shared, newcomer.id, Purpose::Session).await.is_ok());
 }
+
+#[tokio::test]
+async fn refused_certificate_does_not_delay_the_removal_of_an_authority() {
+    let (stolen, new, unknown) = (Authority::new(), Authority::new(), Authority::new());
+    let ca = new.dir().join("trusted.pem");
+    std::fs::write(&ca, [stolen.ca(), new.ca()].map(|file| std::fs::read(file).unwrap()).concat()).unwrap();
+    let ours = PeerTlsFiles { ca: ca.clone().into(), ..files(&new, "127.0.0.1", &new) };
+    let server = start(2, ours.clone()).await;
+    let thief = start(3, files(&stolen, "127.0.0.1", &new)).await;
+    let member = start(4, files(&new, "127.0.0.1", &new)).await;
+    let is_accepted = async |caller: &TestServer| {
+        caller.set_addresses(&[(2, server.address.to_string())]);
+        dial::dial(&caller.peers.shared, server.id, Purpose::Session).await.is_ok()
+    };
+    assert!(is_accepted(&thief).await);
+    let CertificateFiles { cert, key } = unknown.certificate("127.0.0.1");
+    for (from, to) in [(cert, &ours.cert.path), (key, &ours.key.path), (new.ca(), &ca)] {
+        std::fs::copy(from, to).unwrap();
+    }
+    let refusal = async {
+        while is_accepted(&thief).await {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    tokio::time::timeout(TIMEOUT, refusal).await.unwrap();
+    assert!(is_accepted(&member).await);
+    let problems = server.peers.shared.tls.as_ref().unwrap().file_status().problems();
+    assert!(problems[0].contains("the previous one stays in use"), "{problems:?}");
+}
+
+#[test]
+fn server_that_trusts_only_the_authorities_of_others_reports_no_problem() {
+    let (own, other) = (Authority::new(), Authority::new());
+    assert!(Tls::load(&files(&own, "127.0.0.1", &other)).unwrap().file_status().problems().is_empty());
+}
