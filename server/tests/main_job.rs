@@ -25,6 +25,9 @@ const WRITERS: usize = 4;
 /// Number of writes that each writer makes between two failovers, at least.
 const WRITES: usize = 5;
 
+/// Small, so that a slow machine also has several pages of children.
+const PAGE: u32 = 1_000;
+
 /// Pause of a writer whose server is down.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
@@ -89,10 +92,25 @@ async fn writers_of_each_api_lose_nothing_when_the_leader_is_killed_or_falls_sil
 
     for id in 1..=3 {
         let client = ensemble.client(&[id]).request_timeout(WAIT_MAX).build();
-        let listed = client.children("/").consistency(Consistency::Linearizable).await.unwrap();
-        let stored: BTreeSet<String> = listed.children.iter().map(|child| format!("/{}", child.name)).collect();
+        let stored = paths_below_root(&client).await;
         let lost: Vec<&String> = acknowledged.difference(&stored).collect();
         assert!(lost.is_empty(), "server {id} lacks acknowledged znodes: {lost:?}");
+    }
+}
+
+async fn paths_below_root(client: &Client) -> BTreeSet<String> {
+    let mut paths = BTreeSet::new();
+    let mut after = String::new();
+    loop {
+        let listing = client.children("/").after(&after).limit(PAGE).consistency(Consistency::Linearizable);
+        let page = listing.await.unwrap();
+        for child in page.children {
+            paths.insert(format!("/{}", child.name));
+            after = child.name;
+        }
+        if !page.more {
+            return paths;
+        }
     }
 }
 
