@@ -106,7 +106,8 @@ class Stream:
 
         Watches that start together queue behind each other on a slow link, so that time counts from the last start.
         """
-        stall_timeout, servers = self._context.stall_timeout, self._connection.servers
+        stall_timeout = self._context.stall_timeout
+        servers = self._connection.servers
         self._next_message()
         while self._server_id == 0 and stall_timeout < timeout and self.silence < timeout:
             wait = BALANCE_CHECK_INTERVAL

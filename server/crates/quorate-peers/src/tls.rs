@@ -144,7 +144,7 @@ impl PeerTlsFiles {
         let trusted = &endpoints.verifier.trusted;
         let Some(defect) = Defect::find(&endpoints.chain, trusted) else { return Ok((endpoints, None)) };
         let Some(previous) = previous.filter(|previous| Defect::find(&previous.chain, trusted).is_none()) else {
-            let problem = endpoints.defect.clone().filter(|_| defect.is_certain());
+            let problem = if defect.is_certain() { endpoints.defect.clone() } else { None };
             return Ok((endpoints, problem));
         };
         let error = TlsError::unusable(&self.cert.path, defect);

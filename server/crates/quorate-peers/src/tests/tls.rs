@@ -153,7 +153,9 @@ async fn reloads_changed_certificates() {
 
 #[tokio::test]
 async fn refused_certificate_does_not_delay_the_removal_of_an_authority() {
-    let (stolen, new, unknown) = (Authority::new(), Authority::new(), Authority::new());
+    let stolen = Authority::new();
+    let new = Authority::new();
+    let unknown = Authority::new();
     let ca = new.dir().join("trusted.pem");
     std::fs::write(&ca, [stolen.ca(), new.ca()].map(|file| std::fs::read(file).unwrap()).concat()).unwrap();
     let ours = PeerTlsFiles { ca: ca.clone().into(), ..files(&new, "127.0.0.1", &new) };
@@ -182,6 +184,7 @@ async fn refused_certificate_does_not_delay_the_removal_of_an_authority() {
 
 #[test]
 fn server_that_trusts_only_the_authorities_of_others_reports_no_problem() {
-    let (own, other) = (Authority::new(), Authority::new());
+    let own = Authority::new();
+    let other = Authority::new();
     assert!(Tls::load(&files(&own, "127.0.0.1", &other)).unwrap().file_status().problems().is_empty());
 }
