@@ -294,13 +294,15 @@ func TestUnaryCallThatStallsBringsChannelsBack(t *testing.T) {
 	}
 	server.get = func(ctx context.Context, request *quoratepb.GetRequest) (*quoratepb.GetResponse, error) {
 		if request.Path == "/stalled" {
-			<-ctx.Done()
+			// Beyond the call's deadline, at which a reply could still be in time.
+			time.Sleep(11 * time.Second)
 		}
 		return echoPath(ctx, request)
 	}
 	inMemory(t, server, Config{}, func(t *testing.T, client *Client, network *fakeNetwork) {
 		openTestSession(t, client)
 		_, _ = client.Get(t.Context(), "/stalled")
+		time.Sleep(2 * time.Second)
 		mustGet(t, client, "/a")
 		expectCount(t, "Channels", &server.channels, 3)
 		expectCount(t, "sockets", &network.dialed, 1)
