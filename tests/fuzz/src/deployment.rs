@@ -68,10 +68,10 @@ pub(crate) struct Caller<'a> {
 /// # Panics
 /// If a server has failed afterwards, or has had an internal error.
 pub(crate) fn with_deployment(send: impl AsyncFnOnce(&Deployment)) {
+    if CURRENT.with_borrow(|current| current.as_ref().is_some_and(|(deployment, _)| deployment.inputs >= INPUTS_MAX)) {
+        stop_deployment();
+    }
     CURRENT.with_borrow_mut(|current| {
-        if let Some((old, runtime)) = current.take_if(|(deployment, _)| deployment.inputs >= INPUTS_MAX) {
-            runtime.block_on(old.stop());
-        }
         let (deployment, runtime) = current.get_or_insert_with(|| {
             let runtime = new_runtime();
             (runtime.block_on(Deployment::start()), runtime)
@@ -87,13 +87,11 @@ pub(crate) fn with_deployment(send: impl AsyncFnOnce(&Deployment)) {
     });
 }
 
-/// Lets the next input have a new deployment.
-pub(crate) fn retire_deployment() {
-    CURRENT.with_borrow_mut(|current| {
-        if let Some((deployment, _)) = current {
-            deployment.inputs = INPUTS_MAX;
-        }
-    });
+/// Stops the deployment of this thread, if it has one. The next input gets a new one.
+pub(crate) fn stop_deployment() {
+    if let Some((deployment, runtime)) = CURRENT.take() {
+        runtime.block_on(deployment.stop());
+    }
 }
 
 pub(crate) fn new_runtime() -> Runtime {

@@ -2,7 +2,7 @@
 
 mod backups;
 mod codec;
-mod connection;
+pub(crate) mod connection;
 mod exports;
 mod grpc;
 mod http;

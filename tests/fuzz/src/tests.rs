@@ -6,6 +6,8 @@ use std::sync::Once;
 
 use fastrand::Rng;
 
+use crate::deployment::stop_deployment;
+use crate::targets::connection::stop_instance;
 use crate::{TARGETS, hits};
 
 thread_local! {
@@ -41,6 +43,9 @@ fn check(name: &str, count: u64, make_input: fn(&[u8], &mut Rng) -> Vec<u8>) {
         (target.run)(&input);
     }
     INPUT.take();
+    // The end of the thread would delete the data of running servers, which then exit the process.
+    stop_deployment();
+    stop_instance();
     for (operation, outcomes) in hits::so_far() {
         println!("{operation}: {outcomes:?}");
     }

@@ -9,7 +9,7 @@ use quorate_tree::{SnapshotDecoder, SnapshotError, Tree};
 use quorate_types::{ClusterId, LogPosition};
 
 use crate::choices::Choices;
-use crate::deployment::{retire_deployment, with_deployment};
+use crate::deployment::{stop_deployment, with_deployment};
 use crate::{hits, released};
 
 /// The first byte of an input chooses one of these.
@@ -67,7 +67,7 @@ pub(super) fn run(input: &[u8]) {
         may_have_revoked = site.operator.status().await.is_err();
     });
     if may_have_revoked {
-        retire_deployment();
+        stop_deployment();
     }
 }
 

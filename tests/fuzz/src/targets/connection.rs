@@ -45,6 +45,13 @@ fn start_instance() -> Instance {
     Instance { runtime, server, connections: 0, _dir: dir }
 }
 
+/// Stops the server of this thread, if it has one, and then deletes its data.
+pub(crate) fn stop_instance() {
+    if let Some(instance) = INSTANCE.take() {
+        instance.runtime.block_on(instance.server.stop());
+    }
+}
+
 /// Each request, all requests together, each handshake, and some four-letter words.
 pub(super) fn seeds() -> Vec<Vec<u8>> {
     let with_length = |message: Vec<u8>| [&(message.len() as u32).to_be_bytes()[..], &message].concat();
@@ -65,11 +72,10 @@ pub(super) fn run(input: &[u8]) {
     let expected = if opens_session { expected_replies(input) } else { Some(VecDeque::new()) };
     let Some(expected) = expected else { return };
     let pieces = input.chunks(input.len() / (usize::from(mode >> 1) + 1) + 1);
+    if INSTANCE.with_borrow(|instance| instance.as_ref().is_some_and(|it| it.connections == CONNECTIONS_MAX)) {
+        stop_instance();
+    }
     INSTANCE.with_borrow_mut(|instance| {
-        if instance.as_ref().is_some_and(|instance| instance.connections == CONNECTIONS_MAX) {
-            let Instance { runtime, server, .. } = instance.take().expect("an instance with connections exists");
-            runtime.block_on(server.stop());
-        }
         let Instance { runtime, server, connections, .. } = instance.get_or_insert_with(start_instance);
         *connections += 1;
         runtime.block_on(async {
