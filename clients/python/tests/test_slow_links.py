@@ -664,7 +664,7 @@ def test_channel_leaves_a_server_that_is_given_up(server, client, large_pool, gi
 @pytest.mark.usefixtures("patient_streams")
 def test_watch_has_the_stall_timeout_to_start_on_a_balanced_connection(server, client, large_pool):
     peer = start_streams(server, client, large_pool)
-    connection_of(client).servers.served_at = math.inf  # as if server 1 replied all the time
+    reply_all_the_time(connection_of(client).servers)
     large_pool.submit(next, client.watch("/unanswered"))
     peer.request(messages.WATCH)
     peer.wait_until(lambda: peer.count(messages.WATCH), STEP)
@@ -672,20 +672,33 @@ def test_watch_has_the_stall_timeout_to_start_on_a_balanced_connection(server, c
     assert peer.count(messages.WATCH) == 0
 
 
+def reply_all_the_time(servers):
+    servers.served_at = servers.answered_call_sent_at = math.inf
+
+
 @pytest.mark.usefixtures("patient_streams")
-def test_start_of_a_watch_can_be_queued_behind_those_of_others(server, client, large_pool):
+@pytest.mark.parametrize("end_of_queue", ["a pause", "the reply to a later call"])
+def test_start_of_a_watch_can_be_queued_behind_small_replies(server, client, large_pool, monkeypatch, end_of_queue):
+    monkeypatch.setattr("quorate_client.transport.servers.QUEUE_PAUSE", STALL_TIMEOUT * 0.9)
     peer = start_streams(server, client, large_pool)
+    servers = connection_of(client).servers
+    busy_id = start_watch(1, peer, client, large_pool, "/busy")
     health_checks = peer.health_checks
     large_pool.submit(next, client.watch("/queued"))
     peer.request(messages.WATCH)
-    peer.wait(STEP)
-    start_watch(1, peer, client, large_pool, "/other")
-    connection_of(client).servers.served_at = math.inf
-    peer.wait(STEP)
+    for _ in range(PARTS):
+        peer.wait(STEP)
+        served_at = servers.served_at
+        send_as(1, peer, busy_id, reply(messages.WATCH))
+        eventually(lambda earlier=served_at: servers.served_at > earlier)
     time.sleep(2 * STALL_TIMEOUT)
     peer.wait(0)
     assert peer.count(messages.WATCH) == 0
-    peer.wait_until(lambda: peer.count(messages.WATCH), STEP)
+    if end_of_queue == "a pause":
+        peer.wait(STALL_TIMEOUT * 0.95)
+    else:
+        large_pool.submit(client.set, "/a", b"")
+        answer_as(1, peer, set_data={})
     assert peer.request(messages.WATCH)[1].create.path == "/queued"
     assert peer.health_checks == health_checks, "one would take the healthy server's turn at a proxy with two servers"
 
@@ -700,7 +713,7 @@ def test_watch_that_has_not_started_is_replaced_once_its_connection_is_balanced(
     assert peer.count(messages.WATCH) == 0
     servers = connection_of(client).servers
     servers.is_balanced = True
-    servers.served_at = math.inf
+    reply_all_the_time(servers)
     peer.wait_until(lambda: peer.count(messages.WATCH), STEP)
 
 

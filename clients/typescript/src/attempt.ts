@@ -131,6 +131,7 @@ export class Attempt {
 
   onReply(reply: unknown, header: Header | undefined, now = performance.now()): void {
     if (!this.#end(now)) return;
+    this.connection.servers?.recordAnsweredCall(this.#waitsSince);
     this.core.pool.calls.onReply(this.connection, header, now);
     this.call.onReply(reply);
   }

@@ -10,6 +10,9 @@
 import { Role } from "./proto/quorate/v1/common_pb.js";
 import type { Header } from "./transport.js";
 
+/** Time without a reply after which no queue of small replies is left. */
+const QUEUE_PAUSE_MS = 1_000;
+
 /** A watch, a followed leader or a stream of keep-alives: its owner continues on a new stream. */
 export interface ResumableStream {
   /** The server of the last reply; 0 before the first one. */
@@ -22,13 +25,13 @@ export class ReplyingServers {
   readonly resumable = new Set<ResumableStream>();
   /** Gets the id of a server that has stalled, so that calls can leave it, too. */
   onStall?: (serverId: number) => void;
-  /** Time of `performance.now()` at which a watch last got its first reply. */
-  watchStartedAt = -Infinity;
   /** The server of the first reply; 0 before that. */
   #firstId = 0;
   #isBalanced = false;
   /** Time of `performance.now()` at which a server with a leader last served a request. */
   #servedAt = -Infinity;
+  /** The latest time at which a call was sent that has its reply. */
+  #answeredCallSentAt = -Infinity;
 
   /** Whether replies have come from two different servers. */
   get isBalanced(): boolean {
@@ -40,6 +43,21 @@ export class ReplyingServers {
     this.#firstId ||= serverId;
     if (serverId !== 0 && serverId !== this.#firstId) this.#isBalanced = true;
     if (showsProgress && role !== Role.LOOKING) this.#servedAt = now;
+  }
+
+  recordAnsweredCall(sentAt: number): void {
+    this.#answeredCallSentAt = Math.max(this.#answeredCallSentAt, sentAt);
+  }
+
+  /**
+   * Returns until when a reply that is `due` can be queued behind small ones, as far as that is known now.
+   *
+   * It cannot once the replies pause, or a later call has its reply. A marker would tell sooner. But at a proxy with
+   * two servers it would take the healthy one's turn, so each new stream would meet the one that hangs.
+   */
+  endOfQueue(due: number): number {
+    if (this.#answeredCallSentAt >= due) return due;
+    return Math.max(due, this.#servedAt + QUEUE_PAUSE_MS);
   }
 
   /** Ends the resumable streams and the Channels of a server that has stalled. The id 0 names no server. */

@@ -13,8 +13,8 @@ import type { TransferProgress } from "./transfer-progress.js";
 import type { Reply } from "./transport.js";
 import { toBytes } from "./wire.js";
 
-/** Time after which a stream that has not started looks again whether its connection is balanced. */
-const BALANCE_CHECK_INTERVAL_MS = 1_000;
+/** Time after which a stream that has not started looks again whether it is overdue. */
+const START_CHECK_INTERVAL_MS = 250;
 
 /** An open stream, for the function that returns its requests. */
 export interface StreamHandle {
@@ -102,9 +102,11 @@ export async function* openStream<I extends DescMessage, O extends DescMessage, 
     if (options.balancedStartMs === undefined) return undefined;
     const { timeoutMs, extensionMs, timeoutError } = limitsOf(options.balancedStartMs);
     const { servers } = connection!;
-    // Watches that start together queue behind each other on a slow link, so the time counts from the last start.
-    const furtherMs = (due: number) =>
-      servers?.isBalanced ? extensionMs(Math.max(due, servers.watchStartedAt + timeoutMs)) : BALANCE_CHECK_INTERVAL_MS;
+    const furtherMs = (due: number) => {
+      if (!servers?.isBalanced) return START_CHECK_INTERVAL_MS;
+      const queuedMs = servers.endOfQueue(due) - performance.now();
+      return Math.min(Math.max(queuedMs, extensionMs(due)), START_CHECK_INTERVAL_MS);
+    };
     return startTimer(timeoutMs, () => failure.abort(timeoutError()), furtherMs);
   };
   let status: ConnectError | undefined;
@@ -150,9 +152,6 @@ export async function* openStream<I extends DescMessage, O extends DescMessage, 
     const opening = credentials.authorize(address, signal, open);
     const { replies, first } = await opening.finally(() => silence?.onEnd(performance.now()));
     if (isQuiet) limits.timeoutMs = Infinity;
-    if (options.balancedStartMs !== undefined && connection.servers) {
-      connection.servers.watchStartedAt = performance.now();
-    }
     const timeSlice = new TimeSlice();
     for (let reply = first; !reply.done; reply = await receive(() => replies.next())) {
       const { header } = reply.value as Reply;

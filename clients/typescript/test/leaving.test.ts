@@ -474,22 +474,33 @@ test("on a balanced connection, a watch has the stall timeout to start", async (
   assert.deepEqual(await reopened(), ["Watch"]);
 });
 
-test("the start of a watch can be queued behind those of others", async (context) => {
-  const { peer, client, pass, read, faulty, reopened } = await startStreams(context);
-  await Promise.all([answerAs(2, faulty), read]);
-  const { onRpc } = peer;
-  peer.onRpc = () => (peer.onRpc = onRpc);
-  client.watch("/queued").next().catch(ignore);
-  await until(() => peer.onRpc === onRpc);
-  await pass(2_000);
-  await client.watch("/other").start();
-  await pass(1_400);
-  assert.deepEqual(await reopened(), ["Watch"]);
-  await client.set("/a", "");
-  await pass(2_000);
-  // A health check would take the healthy server's turn at a proxy with two servers.
-  assert.deepEqual(await reopened(), ["Watch", "Watch"]);
-});
+for (const endOfQueue of ["a pause", "the reply to a later call"]) {
+  test(`the start of a watch can be queued behind small replies, until ${endOfQueue}`, async (context) => {
+    const { peer, client, pass, read, faulty, reopened } = await startStreams(context);
+    await Promise.all([answerAs(2, faulty), read]);
+    const { onRpc } = peer;
+    const holdNextStream = () =>
+      new Promise<ServerHttp2Stream>((resolve) => (peer.onRpc = resolve)).finally(() => (peer.onRpc = onRpc));
+    client.watch("/busy").next().catch(ignore);
+    const busy = await holdNextStream();
+    const send = (items: { item: { case: "created"; value: { zxid: bigint } } }[]) =>
+      busy.write(encode(WatchResponseSchema, { header: header(1n), items }));
+    busy.resume().respond({ "content-type": "application/grpc" });
+    send([{ item: { case: "created", value: { zxid: 1n } } }]);
+    client.watch("/queued").next().catch(ignore);
+    await holdNextStream();
+    for (let count = 0; count < 10; count++) {
+      await pass(500);
+      send([]);
+      assert.deepEqual(await reopened(), []);
+    }
+    if (endOfQueue === "a pause") await pass(750);
+    else await client.set("/a", "");
+    await pass(300);
+    // A health check would take the healthy server's turn at a proxy with two servers.
+    assert.deepEqual(await reopened(), ["Watch"]);
+  });
+}
 
 test("a watch that has not started is replaced once its connection turns out to be balanced", async (context) => {
   const setup = await start(context, 3);

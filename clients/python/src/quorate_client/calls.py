@@ -310,6 +310,7 @@ class Calls:
         finally:
             connection.spared_writes.discard(call)
         if call.is_done and call.error is None:
+            connection.servers.record_answered_call(call.owed_since)
             context.connections.record_reply(connection, context.stall_timeout, is_looking=call.is_looking)
             return call.result()
         error = _error_of(call, has_stalled=has_stalled)

@@ -12,8 +12,8 @@ from quorate_client.future import Future
 from quorate_client.messages import KEEP_ALIVE, OBSERVE, ROLE_LOOKING, STREAM_TREE, WATCH, Message, Method
 from quorate_client.transport.connection import Connection
 
-BALANCE_CHECK_INTERVAL = 1.0
-"""Time in seconds after which a watch that has not started looks again whether its connection is balanced."""
+START_CHECK_INTERVAL = 0.25
+"""Time in seconds after which a watch that has not started looks again whether it is overdue."""
 
 
 class EndOfStreamError(QuorateError):
@@ -102,24 +102,20 @@ class Stream:
                 return None
 
     async def receive_of_watch(self, timeout: float, closed: Future[None]) -> Message | None:
-        """As `receive_unless_silent`. Once the connection is balanced, the first message has only the stall timeout.
-
-        Watches that start together queue behind each other on a slow link, so that time counts from the last start.
-        """
+        """As `receive_unless_silent`. Once the connection is balanced, the first message has only the stall timeout,
+        unless it can be queued behind other replies."""
         stall_timeout = self._context.stall_timeout
         servers = self._connection.servers
         self._next_message()
+        due = self._awaited_since + stall_timeout
         while self._server_id == 0 and stall_timeout < timeout and self.silence < timeout:
-            wait = BALANCE_CHECK_INTERVAL
+            stalls_at = math.inf
             if servers.is_balanced:
-                due = max(self._awaited_since, servers.watch_started_at) + stall_timeout
-                wait = self.transfers.postpone(due, stall_timeout) - time.monotonic()
+                stalls_at = max(servers.end_of_queue(due), self.transfers.postpone(due, stall_timeout))
+            wait = min(stalls_at - time.monotonic(), START_CHECK_INTERVAL)
             message = await self.receive(wait, closed)
-            if message is not None:
-                servers.watch_started_at = time.monotonic()
+            if message is not None or closed.is_done or wait <= 0:
                 return message
-            if closed.is_done or wait <= 0:
-                return None
         return await self.receive_unless_silent(timeout, closed)
 
     async def receive_within(self, timeout: float, deadline: float = math.inf, *, wait: float = 0) -> Message:

@@ -13,6 +13,9 @@ import time
 from quorate_client.future import Future
 from quorate_client.messages import ROLE_LOOKING, Message
 
+QUEUE_PAUSE = 1.0
+"""Time in seconds without a reply after which no queue of small replies is left."""
+
 
 class Servers:
     """The reactor records the replies, and any thread asks."""
@@ -21,14 +24,24 @@ class Servers:
         self.is_balanced = False
         self.served_at = -math.inf
         """The last time at which a server with a leader has replied."""
-        self.watch_started_at = -math.inf
-        """The last time at which a watch has got its first message."""
+        self.answered_call_sent_at = -math.inf
+        """The latest time at which a call was sent that has its reply."""
         self._first_id = 0
         self._given_up: dict[int, Future[None]] = {}
 
     def has_other(self, within: float) -> bool:
         """Returns whether the connection is balanced, and one of its servers has served in these last seconds."""
         return self.is_balanced and time.monotonic() - self.served_at < within
+
+    def end_of_queue(self, due: float) -> float:
+        """Returns until when a reply that is `due` can be queued behind small ones, as far as that is known now.
+
+        It cannot once the replies pause, or a later call has its reply. A marker would tell sooner. But at a proxy with
+        two servers it would take the healthy one's turn, so each new stream would meet the one that hangs.
+        """
+        if self.answered_call_sent_at >= due:
+            return due
+        return max(due, self.served_at + QUEUE_PAUSE)
 
     def given_up(self, server_id: int) -> Future[None]:
         """Returns a future that is done when the client next gives up this server, and keeps the connection."""
@@ -49,6 +62,9 @@ class Servers:
         if server_id != self._first_id and server_id:
             self.is_balanced = self._first_id != 0
             self._first_id = self._first_id or server_id
+
+    def record_answered_call(self, sent_at: float) -> None:
+        self.answered_call_sent_at = max(self.answered_call_sent_at, sent_at)
 
     def record_reply(self, header: Message) -> None:
         self.record_id(header.server_id)
