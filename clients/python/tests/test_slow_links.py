@@ -677,25 +677,21 @@ def reply_all_the_time(servers):
 
 
 @pytest.mark.usefixtures("patient_streams")
-@pytest.mark.parametrize("end_of_queue", ["a pause", "the reply to a later call"])
-def test_start_of_a_watch_can_be_queued_behind_small_replies(server, client, large_pool, monkeypatch, end_of_queue):
-    monkeypatch.setattr("quorate_client.transport.servers.QUEUE_PAUSE", STALL_TIMEOUT * 0.9)
+@pytest.mark.parametrize("sign", ["the reply to a later call", "the stall of another stream"])
+def test_start_of_a_watch_can_be_queued_until_there_is_a_sign_of_a_fault(server, client, large_pool, sign):
     peer = start_streams(server, client, large_pool)
     servers = connection_of(client).servers
-    busy_id = start_watch(1, peer, client, large_pool, "/busy")
     health_checks = peer.health_checks
     large_pool.submit(next, client.watch("/queued"))
     peer.request(messages.WATCH)
     for _ in range(PARTS):
         peer.wait(STEP)
-        served_at = servers.served_at
-        send_as(1, peer, busy_id, reply(messages.WATCH))
-        eventually(lambda earlier=served_at: servers.served_at > earlier)
     time.sleep(2 * STALL_TIMEOUT)
     peer.wait(0)
     assert peer.count(messages.WATCH) == 0
-    if end_of_queue == "a pause":
-        peer.wait(STALL_TIMEOUT * 0.95)
+    servers.served_at = math.inf
+    if sign == "the stall of another stream":
+        servers.give_up(3)
     else:
         large_pool.submit(client.set, "/a", b"")
         answer_as(1, peer, set_data={})

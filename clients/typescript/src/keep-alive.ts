@@ -4,6 +4,7 @@ import { now, sleepUntil } from "./clock.js";
 import type { Core } from "./core.js";
 import { QuorateError } from "./errors.js";
 import { SessionService, SessionState } from "./proto/quorate/v1/session_pb.js";
+import type { ReplyingServers } from "./replying-servers.js";
 import { openStream } from "./stream.js";
 import type { SessionCredential } from "./transport.js";
 import { UnansweredKeepAlives } from "./unanswered-keep-alives.js";
@@ -33,13 +34,15 @@ export async function* keepAlive(
   const intervalMs = keepAliveIntervalMs(opened);
   /** Those of the latest stream: `openStream` opens a second one if the server rejects the token. */
   let latest: UnansweredKeepAlives | undefined;
+  let replyingServers: ReplyingServers | undefined;
   try {
     yield* openStream(core, SessionService.method.keepAlive, {
       signals,
       silenceMaxMs: timeoutMs,
       servedWithinMs: intervalMs,
       isResumable: true,
-      async *requests({ token, signal, fail, transfers }) {
+      async *requests({ token, signal, fail, transfers, servers }) {
+        replyingServers = servers;
         const onStall = () => fail(new QuorateError("CONNECTION_LOST", "the server has not replied to a keep-alive"));
         // If the server does not reply, the last third of the timeout is left for another server.
         const unanswered = new UnansweredKeepAlives(intervalMs, transfers, onStall);
@@ -71,6 +74,7 @@ export async function* keepAlive(
         if (end) throw end;
         const sentAt = latest?.answerOldest();
         if (sentAt === undefined) return [];
+        replyingServers?.recordAnsweredCall(performance.now() - (now() - sentAt));
         // The server received the request after `sentAt`.
         return [sentAt + timeoutMs];
       },

@@ -10,9 +10,6 @@
 import { Role } from "./proto/quorate/v1/common_pb.js";
 import type { Header } from "./transport.js";
 
-/** Time without a reply after which no queue of small replies is left. */
-const QUEUE_PAUSE_MS = 1_000;
-
 /** A watch, a followed leader or a stream of keep-alives: its owner continues on a new stream. */
 export interface ResumableStream {
   /** The server of the last reply; 0 before the first one. */
@@ -30,8 +27,10 @@ export class ReplyingServers {
   #isBalanced = false;
   /** Time of `performance.now()` at which a server with a leader last served a request. */
   #servedAt = -Infinity;
-  /** The latest time at which a call was sent that has its reply. */
+  /** The latest time at which a call or a keep-alive was sent that has its reply. */
   #answeredCallSentAt = -Infinity;
+  /** The last time at which a stream has stalled. */
+  #stalledAt = -Infinity;
 
   /** Whether replies have come from two different servers. */
   get isBalanced(): boolean {
@@ -50,18 +49,22 @@ export class ReplyingServers {
   }
 
   /**
-   * Returns until when a reply that is `due` can be queued behind small ones, as far as that is known now.
+   * Whether a call that was sent at this time or later has its reply, so that no earlier reply is queued any more.
    *
-   * It cannot once the replies pause, or a later call has its reply. A marker would tell sooner. But at a proxy with
-   * two servers it would take the healthy one's turn, so each new stream would meet the one that hangs.
+   * A marker would show that, too. But at a proxy with two servers it would take the healthy one's turn, so each new
+   * stream would meet the one that hangs.
    */
-  endOfQueue(due: number): number {
-    if (this.#answeredCallSentAt >= due) return due;
-    return Math.max(due, this.#servedAt + QUEUE_PAUSE_MS);
+  hasAnsweredCallOf(time: number): boolean {
+    return this.#answeredCallSentAt >= time;
+  }
+
+  hasStalledAfter(time: number): boolean {
+    return this.#stalledAt > time;
   }
 
   /** Ends the resumable streams and the Channels of a server that has stalled. The id 0 names no server. */
   endStreamsOf(serverId: number): void {
+    this.#stalledAt = performance.now();
     if (!this.#isBalanced || serverId === 0) return;
     for (const stream of this.resumable) if (stream.serverId === serverId) stream.end();
     this.onStall?.(serverId);

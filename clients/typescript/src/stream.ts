@@ -7,7 +7,7 @@ import { LinkedAbortController, runWithin, startTimer, unlessAborted } from "./a
 import type { Core } from "./core.js";
 import type { Connection } from "./connections.js";
 import { errorOfStatus, hasReason, QuorateError } from "./errors.js";
-import type { ResumableStream } from "./replying-servers.js";
+import type { ReplyingServers, ResumableStream } from "./replying-servers.js";
 import { TimeSlice } from "./time-slice.js";
 import type { TransferProgress } from "./transfer-progress.js";
 import type { Reply } from "./transport.js";
@@ -26,6 +26,8 @@ export interface StreamHandle {
   fail: (error: QuorateError) => void;
   /** The slow transfers on the stream's connection. */
   transfers: TransferProgress;
+  /** Undefined in browsers. */
+  servers: ReplyingServers | undefined;
 }
 
 /** The conditions under which the client ends a stream. */
@@ -62,7 +64,7 @@ export interface StreamOptions<I extends DescMessage, O extends DescMessage, T> 
   check?: ReplyCheck<MessageShape<O>>;
   /** Whether the stream uses the second connection for keep-alives. */
   usesSpare?: boolean;
-  /** A further limit for the first reply of a watch, which applies once the connection is balanced. */
+  /** When the first reply of a watch is due on a balanced connection. */
   balancedStartMs?: number;
   /** See `ConnectionManager.leaveServer`. */
   servedWithinMs?: number;
@@ -102,12 +104,13 @@ export async function* openStream<I extends DescMessage, O extends DescMessage, 
     if (options.balancedStartMs === undefined) return undefined;
     const { timeoutMs, extensionMs, timeoutError } = limitsOf(options.balancedStartMs);
     const { servers } = connection!;
-    const furtherMs = (due: number) => {
-      if (!servers?.isBalanced) return START_CHECK_INTERVAL_MS;
-      const queuedMs = servers.endOfQueue(due) - performance.now();
-      return Math.min(Math.max(queuedMs, extensionMs(due)), START_CHECK_INTERVAL_MS);
-    };
-    return startTimer(timeoutMs, () => failure.abort(timeoutError()), furtherMs);
+    const beganAt = performance.now();
+    const due = beganAt + timeoutMs;
+    const isOverdue = () =>
+      servers?.isBalanced &&
+      (servers.hasStalledAfter(beganAt) || (servers.hasAnsweredCallOf(due) && extensionMs(due) <= 0));
+    const furtherMs = () => (isOverdue() ? 0 : START_CHECK_INTERVAL_MS);
+    return startTimer(START_CHECK_INTERVAL_MS, () => failure.abort(timeoutError()), furtherMs);
   };
   let status: ConnectError | undefined;
   const receive = <R>(next: () => Promise<R>) =>
@@ -118,14 +121,15 @@ export async function* openStream<I extends DescMessage, O extends DescMessage, 
   let accepted: { token: string | undefined; openedAt: number } | undefined;
   try {
     connection = await unlessAborted(connections.get(), signal);
-    const { address, transport, transfers } = connection;
+    const { address, transport, transfers, servers } = connection;
     onConnection?.(transfers);
     if (options.isResumable) connection.servers?.resumable.add(own);
     const fail = (error: QuorateError) => failure.abort(error);
     // The transport would report an invalid request as a failure of the connection.
     const checked = async function* (token: string | undefined) {
       try {
-        for await (const request of requests({ token, signal, fail, transfers })) yield toBytes(method.input, request);
+        const handle = { token, signal, fail, transfers, servers };
+        for await (const request of requests(handle)) yield toBytes(method.input, request);
       } catch (error) {
         // The Connect library throws errors of the stream into this generator.
         if (!(error instanceof QuorateError)) throw error;
@@ -174,7 +178,9 @@ export async function* openStream<I extends DescMessage, O extends DescMessage, 
       const isLost = error.reason === "CONNECTION_LOST";
       connections.onLoss(connection, error, isLost ? status : undefined, options.servedWithinMs);
       const hasStalled = isSilent || error === failure.signal.reason;
-      if (hasStalled) connection.servers?.endStreamsOf(own.serverId);
+      // Watches that have not started must not end each other.
+      const isUnstartedWatch = options.balancedStartMs !== undefined && own.serverId === 0;
+      if (hasStalled && !isUnstartedWatch) connection.servers?.endStreamsOf(own.serverId);
     }
     throw error;
   } finally {

@@ -459,48 +459,38 @@ test("a call leaves the server of a keep-alive that has stalled", async (context
   assert.equal(peer.counts.channels, 3);
 });
 
-test("on a balanced connection, a watch has the stall timeout to start", async (context) => {
-  const { peer, client, pass, read, faulty, reopened } = await startStreams(context);
-  await Promise.all([answerAs(2, faulty), read]);
+/** Opens a watch that gets no reply. */
+async function openUnansweredWatch(peer: Peer, client: ZnodeClient): Promise<void> {
   const { onRpc } = peer;
   peer.onRpc = () => (peer.onRpc = onRpc);
-  client.watch("/c").next().catch(ignore);
+  client.watch("/unanswered").next().catch(ignore);
   await until(() => peer.onRpc === onRpc);
-  await pass(2_000);
+}
+
+test("the start of a watch can be queued until a call after its due time has a reply", async (context) => {
+  const { peer, client, pass, read, faulty, reopened } = await startStreams(context);
+  await Promise.all([answerAs(2, faulty), read]);
+  await openUnansweredWatch(peer, client);
+  await pass(3_000);
   await client.set("/a", "");
-  await pass(1_400);
-  assert.deepEqual(await reopened(), ["Watch"]);
-  await pass(3_400);
+  await pass(3_000);
+  assert.deepEqual(await reopened(), []);
+  await client.set("/a", "");
+  await pass(250);
+  // A health check would take the healthy server's turn at a proxy with two servers.
   assert.deepEqual(await reopened(), ["Watch"]);
 });
 
-for (const endOfQueue of ["a pause", "the reply to a later call"]) {
-  test(`the start of a watch can be queued behind small replies, until ${endOfQueue}`, async (context) => {
-    const { peer, client, pass, read, faulty, reopened } = await startStreams(context);
-    await Promise.all([answerAs(2, faulty), read]);
-    const { onRpc } = peer;
-    const holdNextStream = () =>
-      new Promise<ServerHttp2Stream>((resolve) => (peer.onRpc = resolve)).finally(() => (peer.onRpc = onRpc));
-    client.watch("/busy").next().catch(ignore);
-    const busy = await holdNextStream();
-    const send = (items: { item: { case: "created"; value: { zxid: bigint } } }[]) =>
-      busy.write(encode(WatchResponseSchema, { header: header(1n), items }));
-    busy.resume().respond({ "content-type": "application/grpc" });
-    send([{ item: { case: "created", value: { zxid: 1n } } }]);
-    client.watch("/queued").next().catch(ignore);
-    await holdNextStream();
-    for (let count = 0; count < 10; count++) {
-      await pass(500);
-      send([]);
-      assert.deepEqual(await reopened(), []);
-    }
-    if (endOfQueue === "a pause") await pass(750);
-    else await client.set("/a", "");
-    await pass(300);
-    // A health check would take the healthy server's turn at a proxy with two servers.
-    assert.deepEqual(await reopened(), ["Watch"]);
-  });
-}
+test("a watch that has not started is replaced when another stream stalls", async (context) => {
+  const { peer, client, pass, read, reopened } = await startStreams(context);
+  await pass(2_000);
+  await openUnansweredWatch(peer, client);
+  await client.set("/a", "");
+  await pass(1_400);
+  await read;
+  await pass(250);
+  assert.deepEqual(await reopened(), [...LONG_LIVED, "Watch"]);
+});
 
 test("a watch that has not started is replaced once its connection turns out to be balanced", async (context) => {
   const setup = await start(context, 3);

@@ -60,7 +60,9 @@ class KeepAlives:
                 _ensure_alive(reply)
                 if self._unanswered:
                     self._awaited_since = time.monotonic()
-                    return self._unanswered.popleft()
+                    sent_at = self._unanswered.popleft()
+                    self._stream.servers.record_answered_call(time.monotonic() - (now() - sent_at))
+                    return sent_at
             elif self._time_to_stall() <= 0:
                 raise await self._stream.fail(QuorateError("CONNECTION_LOST", "the server stopped replying"))
 

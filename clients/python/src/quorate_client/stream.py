@@ -29,6 +29,7 @@ class Stream:
 
     def __init__(self, context: Context, connection: Connection, token: str | None, method: Method) -> None:
         self.transfers = connection.transfers
+        self.servers = connection.servers
         self.served_within = context.stall_timeout
         """If the stream fails, a balanced connection stays if one of its servers has served within this time."""
         self._context = context
@@ -102,21 +103,28 @@ class Stream:
                 return None
 
     async def receive_of_watch(self, timeout: float, closed: Future[None]) -> Message | None:
-        """As `receive_unless_silent`. Once the connection is balanced, the first message has only the stall timeout,
-        unless it can be queued behind other replies."""
-        stall_timeout = self._context.stall_timeout
-        servers = self._connection.servers
+        """As `receive_unless_silent`. On a balanced connection, the first message can be overdue sooner."""
         self._next_message()
-        due = self._awaited_since + stall_timeout
-        while self._server_id == 0 and stall_timeout < timeout and self.silence < timeout:
-            stalls_at = math.inf
-            if servers.is_balanced:
-                stalls_at = max(servers.end_of_queue(due), self.transfers.postpone(due, stall_timeout))
-            wait = min(stalls_at - time.monotonic(), START_CHECK_INTERVAL)
-            message = await self.receive(wait, closed)
-            if message is not None or closed.is_done or wait <= 0:
+        while self._server_id == 0 and self.silence < timeout:
+            message = await self.receive(min(timeout - self.silence, START_CHECK_INTERVAL), closed)
+            if message is not None or closed.is_done or self._is_start_overdue():
                 return message
         return await self.receive_unless_silent(timeout, closed)
+
+    def _is_start_overdue(self) -> bool:
+        """Returns whether another stream has stalled, or the first message is due and cannot be queued any more.
+
+        The reply to a later call shows that. A marker would, too. But at a proxy with two servers it would take the
+        healthy one's turn, so each new stream would meet the one that hangs.
+        """
+        if not self.servers.is_balanced:
+            return False
+        if self.servers.stalled_at > self._awaited_since:
+            return True
+        stall_timeout = self._context.stall_timeout
+        due = self._awaited_since + stall_timeout
+        is_overtaken = self.servers.answered_call_sent_at >= due
+        return is_overtaken and self.transfers.postpone(due, stall_timeout) <= time.monotonic()
 
     async def receive_within(self, timeout: float, deadline: float = math.inf, *, wait: float = 0) -> Message:
         """Returns the next message, which is due after `wait` seconds. If the server is then silent for the timeout,
@@ -148,7 +156,8 @@ class Stream:
 
         Returns the error for the caller, which is `CONNECTION_LOST` if another stream can continue with a newer token.
         """
-        has_stalled = self._message is not None
+        # Watches that have not started must not end each other.
+        has_stalled = self._message is not None and (self._server_id != 0 or self._method is not WATCH)
         self.close()
         # Servers of the first release reject a newer token as an unknown request.
         is_rejected = error.reason == "BAD_ARGUMENTS" and self._newest_token != self._first_token
@@ -162,14 +171,14 @@ class Stream:
         elif error.reason in ("CONNECTION_LOST", "TIMEOUT", "UNAVAILABLE"):
             self._context.connections.record_failure(self._connection, error, self.served_within)
         if has_stalled and not self._connection.retired.is_done:
-            self._connection.servers.give_up(self._server_id)
+            self.servers.give_up(self._server_id)
         return error
 
     def _record_server(self, server_id: int) -> None:
         if server_id and server_id != self._server_id:
             self._server_id = server_id
             if self._method in (WATCH, OBSERVE, KEEP_ALIVE):
-                self._given_up = self._connection.servers.given_up(server_id)
+                self._given_up = self.servers.given_up(server_id)
 
     def _next_message(self) -> Future[Message | None]:
         if self._message is None:

@@ -13,9 +13,6 @@ import time
 from quorate_client.future import Future
 from quorate_client.messages import ROLE_LOOKING, Message
 
-QUEUE_PAUSE = 1.0
-"""Time in seconds without a reply after which no queue of small replies is left."""
-
 
 class Servers:
     """The reactor records the replies, and any thread asks."""
@@ -25,23 +22,15 @@ class Servers:
         self.served_at = -math.inf
         """The last time at which a server with a leader has replied."""
         self.answered_call_sent_at = -math.inf
-        """The latest time at which a call was sent that has its reply."""
+        """The latest time at which a call or a keep-alive was sent that has its reply."""
+        self.stalled_at = -math.inf
+        """The last time at which a stream has stalled."""
         self._first_id = 0
         self._given_up: dict[int, Future[None]] = {}
 
     def has_other(self, within: float) -> bool:
         """Returns whether the connection is balanced, and one of its servers has served in these last seconds."""
         return self.is_balanced and time.monotonic() - self.served_at < within
-
-    def end_of_queue(self, due: float) -> float:
-        """Returns until when a reply that is `due` can be queued behind small ones, as far as that is known now.
-
-        It cannot once the replies pause, or a later call has its reply. A marker would tell sooner. But at a proxy with
-        two servers it would take the healthy one's turn, so each new stream would meet the one that hangs.
-        """
-        if self.answered_call_sent_at >= due:
-            return due
-        return max(due, self.served_at + QUEUE_PAUSE)
 
     def given_up(self, server_id: int) -> Future[None]:
         """Returns a future that is done when the client next gives up this server, and keeps the connection."""
@@ -55,6 +44,7 @@ class Servers:
         An error is no reason for this: a healthy follower replies `UNAVAILABLE` during an election, and the proxy could
         move its streams to the leader that hangs.
         """
+        self.stalled_at = time.monotonic()
         if self.is_balanced and server_id and (given_up := self._given_up.pop(server_id, None)) is not None:
             given_up.set_result(None)
 
