@@ -67,6 +67,7 @@ func (c *core) send(ctx *callContext, connection *connection, token string, call
 		isSent, err = c.sendUnary(ctx, connection, token, call, stalledAt, stallTimeout)
 	}
 	if err == nil {
+		link.recordAnsweredCall(connection, startedAt)
 		return nil
 	}
 	if isSent && call.isWrite() {

@@ -308,3 +308,24 @@ func TestUnaryCallThatStallsBringsChannelsBack(t *testing.T) {
 		expectCount(t, "sockets", &network.dialed, 1)
 	})
 }
+
+func TestStallBehindABacklogTakesTheBalancedConnection(t *testing.T) {
+	hasBacklog := func(gap, answeredAgo time.Duration) (found bool) {
+		synctest.Test(t, func(*testing.T) {
+			var c connection
+			for range 40 {
+				time.Sleep(gap)
+				c.recordService()
+			}
+			c.answeredCallSentAt = time.Now().Add(-answeredAgo)
+			found = c.hasBacklog(3 * time.Second)
+		})
+		return found
+	}
+	if !hasBacklog(100*time.Millisecond, 4*time.Second) {
+		t.Error("no backlog, although no call has overtaken the replies")
+	}
+	if hasBacklog(100*time.Millisecond, 2*time.Second) || hasBacklog(600*time.Millisecond, 4*time.Second) {
+		t.Error("a backlog, although a call has overtaken the replies, or they pause")
+	}
+}

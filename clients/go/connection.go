@@ -12,6 +12,9 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 )
 
+// backlogPause is the time without a reply that shows that a connection has no backlog.
+const backlogPause = 500 * time.Millisecond
+
 // connection is a socket to one server, for calls, sessions, watches and trees.
 type connection struct {
 	server   address
@@ -45,8 +48,12 @@ type connection struct {
 	// firstServerID is that in the first reply. isBalanced is set once a reply has come from another server.
 	firstServerID uint32
 	isBalanced    bool
-	// servedAt is the time of the last reply of a server that has a leader.
-	servedAt time.Time
+	// servedAt is the time of the last reply of a server that has a leader. busySince is the first such time after the
+	// last pause.
+	servedAt  time.Time
+	busySince time.Time
+	// answeredCallSentAt is the latest time at which a call or a keep-alive was sent that has its reply.
+	answeredCallSentAt time.Time
 	// resumable has the watches, followed leaders and keep-alive streams, each with the server in its last header.
 	resumable map[*stream]uint32
 	// lastCallAt is the start of the last call, by the clock of sessions.
@@ -72,7 +79,23 @@ func (c *connection) recordServer(id uint32) {
 // stream that fails is then replaced alone. A new connection would spread all streams over all servers again, so that
 // another one would fail.
 func (c *connection) hasOtherServer(within time.Duration) bool {
-	return c.isBalanced && time.Since(c.servedAt) < within && !c.isBroken()
+	return c.isBalanced && time.Since(c.servedAt) < within && !c.hasBacklog(within) && !c.isBroken()
+}
+
+// hasBacklog tells whether more small replies arrive than the link carries, so that no stream can overtake them. Only a
+// new connection gets rid of those.
+func (c *connection) hasBacklog(within time.Duration) bool {
+	isBusy := time.Since(c.servedAt) < backlogPause && time.Since(c.busySince) >= within/2
+	return isBusy && time.Since(c.answeredCallSentAt) > within
+}
+
+// recordService notes a reply of a server that has a leader.
+func (c *connection) recordService() {
+	repliedAt := time.Now()
+	if repliedAt.Sub(c.servedAt) >= backlogPause {
+		c.busySince = repliedAt
+	}
+	c.servedAt = repliedAt
 }
 
 // responds tells whether the other end responds to a call that needs no work, with any status.

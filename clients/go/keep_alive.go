@@ -104,6 +104,7 @@ func (s *Session) runKeepAlive() (replies int, err *Error) {
 		}
 		if sentAt, isAwaited := unanswered.answerOldest(); isAwaited {
 			s.life.confirm(sentAt.Add(s.timeout))
+			stream.link.recordAnsweredCall(stream.connection, time.Now().Add(sentAt.Sub(now())))
 		}
 	}
 }

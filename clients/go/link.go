@@ -291,7 +291,16 @@ func (l *link) record(c *connection, header *quoratepb.ReplyHeader) {
 		l.recordLooking(c)
 	} else {
 		c.lookingSince, l.leaderless = time.Time{}, 0
-		c.servedAt = time.Now()
+		c.recordService()
+	}
+}
+
+// recordAnsweredCall notes that a call or a keep-alive has its reply.
+func (l *link) recordAnsweredCall(c *connection, sentAt time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if sentAt.After(c.answeredCallSentAt) {
+		c.answeredCallSentAt = sentAt
 	}
 }
 

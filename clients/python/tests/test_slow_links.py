@@ -26,6 +26,7 @@ from quorate_client.recipes import leader
 from quorate_client.runtime.threads import run
 from quorate_client.transport import markers, transfer_progress
 from quorate_client.transport.grpc_stream import PREFIX
+from quorate_client.transport.servers import Servers
 
 STALL_TIMEOUT = 0.2
 """In these tests, every wait for a silent server has this length."""
@@ -521,6 +522,23 @@ def test_only_the_channel_is_replaced_if_a_proxy_has_other_servers(server, clien
     assert connection_of(client) is connection
 
 
+def reply_all_the_time(servers):
+    servers.served_at = servers.answered_call_sent_at = math.inf
+
+
+@pytest.mark.parametrize(
+    ("gap", "is_overtaken", "is_kept"), [(0.1, False, False), (0.1, True, True), (0.6, False, True)]
+)
+def test_stall_behind_a_backlog_takes_the_balanced_connection(clock, gap, is_overtaken, is_kept):
+    servers = Servers()
+    servers.is_balanced = True
+    for _ in range(40):
+        clock.now += gap
+        servers.record_service(clock.now)
+    servers.record_answered_call(clock.now - (2 if is_overtaken else 4))
+    assert servers.has_other(3) == is_kept
+
+
 def send_as(server_id, peer, stream_id, message):
     message.header.server_id = server_id
     peer.send(stream_id, message)
@@ -596,7 +614,7 @@ def test_streams_leave_a_server_that_has_stalled_on_another_stream(server, clien
         reading.result(WAIT_MAX)
         large_pool.submit(client.get, "/a")
         peer.operation()
-    connection.servers.served_at = math.inf  # as if server 1 replied all the time
+    reply_all_the_time(connection.servers)
     peer.wait_until(lambda: peer.count(messages.WATCH), STEP)
     expect_streams_of_second_server(peer)
     assert connection_of(client) is connection
@@ -672,13 +690,9 @@ def test_watch_has_the_stall_timeout_to_start_on_a_balanced_connection(server, c
     assert peer.count(messages.WATCH) == 0
 
 
-def reply_all_the_time(servers):
-    servers.served_at = servers.answered_call_sent_at = math.inf
-
-
 @pytest.mark.usefixtures("patient_streams")
 @pytest.mark.parametrize("sign", ["the reply to a later call", "the stall of another stream"])
-def test_start_of_a_watch_can_be_queued_until_there_is_a_sign_of_a_fault(server, client, large_pool, sign):
+def test_start_of_a_watch_can_be_queued_until_there_is_a_sign_of_a_fault(server, client, large_pool, clock, sign):
     peer = start_streams(server, client, large_pool)
     servers = connection_of(client).servers
     health_checks = peer.health_checks
@@ -689,8 +703,8 @@ def test_start_of_a_watch_can_be_queued_until_there_is_a_sign_of_a_fault(server,
     time.sleep(2 * STALL_TIMEOUT)
     peer.wait(0)
     assert peer.count(messages.WATCH) == 0
-    servers.served_at = math.inf
     if sign == "the stall of another stream":
+        servers.record_service(clock.now)
         servers.give_up(3)
     else:
         large_pool.submit(client.set, "/a", b"")
@@ -728,7 +742,7 @@ def test_unary_call_that_stalls_on_a_balanced_connection_brings_channels_back(se
     peer.http2.send_headers(stream_id, [("grpc-status", "0")], end_stream=True)
     peer.flush()
     reading.result(WAIT_MAX)
-    connection_of(client).servers.served_at = math.inf
+    reply_all_the_time(connection_of(client).servers)
     pool.submit(client.set, "/a", b"")
     peer.request(messages.SET_DATA)
     limits.change(PROBE_TIMEOUT=limits.LONG)

@@ -17,6 +17,7 @@ mod race;
 pub(crate) mod receive_limiter;
 mod response_check;
 pub(crate) mod responses;
+mod servers;
 mod standard_services;
 pub(crate) mod tls;
 mod transfer_monitor;
@@ -44,6 +45,7 @@ use self::idle_check::IdleCheck;
 use self::network_transport::NetworkTransport;
 use self::receive_limiter::ReceiveLimiter;
 use self::response_check::ResponseCheck;
+use self::servers::Servers;
 use self::transfer_progress::{HISTORY_MAX, TransferProgress};
 use crate::core::backoff::Backoff;
 use crate::core::observed_state::ObservedState;
@@ -101,31 +103,6 @@ pub(crate) struct Connection {
     needs_unary_calls: AtomicBool,
     /// Set when a server has responded to a Channel.
     pub(crate) has_opened_channel: AtomicBool,
-}
-
-/// What the replies on a connection have shown about their servers.
-#[derive(Debug, Default)]
-struct Servers {
-    /// Of the first reply.
-    first_id: Option<u32>,
-    /// Set when a reply has come from another server.
-    is_balanced: bool,
-    /// Time of the last reply of a server that has a leader.
-    served_at: Option<Instant>,
-    /// Time at which a server first reported that it has no leader, since `served_at`.
-    looking_since: Option<Instant>,
-}
-
-impl Servers {
-    fn record(&mut self, header: &Header) {
-        if header.server_id != 0 {
-            self.is_balanced |= *self.first_id.get_or_insert(header.server_id) != header.server_id;
-        }
-        if header.role != Role::Looking {
-            self.served_at = Some(Instant::now());
-            self.looking_since = None;
-        }
-    }
 }
 
 impl Connection {
@@ -234,12 +211,14 @@ impl Connection {
         self.servers.lock().is_balanced
     }
 
-    /// Whether the connection is balanced, and one of its servers has served within this time. A stream whose server
-    /// fails is then replaced alone. A new connection would spread all streams over all servers again, so that another
-    /// one would fail.
+    /// Whether the connection is balanced, one of its servers has served within this time, and no backlog explains a
+    /// stall: see [`servers`].
     pub(crate) fn has_other_server(&self, within: Duration) -> bool {
-        let servers = self.servers.lock();
-        servers.is_balanced && servers.served_at.is_some_and(|served_at| served_at.elapsed() < within)
+        self.servers.lock().has_other(within)
+    }
+
+    pub(crate) fn record_answered_call(&self, sent_at: Instant) {
+        self.servers.lock().record_answered_call(sent_at);
     }
 
     /// Waits for a reply that is expected from the time `since`. Returns `None` if the server is then silent for

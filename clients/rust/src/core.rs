@@ -237,7 +237,10 @@ impl Core {
         let sent_at = Instant::now();
         connection.record_call(self.stall_timeout);
         let error = match timeout_at(deadline, call).await {
-            Ok(Ok(reply)) => return Ok(reply),
+            Ok(Ok(reply)) => {
+                connection.record_answered_call(sent_at);
+                return Ok(reply);
+            }
             Ok(Err(status)) => Error::from(status),
             Err(_) => no_reply_error(),
         };

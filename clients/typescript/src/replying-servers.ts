@@ -6,9 +6,15 @@
 //
 // Only a stall ends other streams. A healthy follower replies `UNAVAILABLE` during an election, and the proxy could
 // pass the successors of its streams to the leader that hangs. A cut by the proxy says nothing about the server.
+//
+// A stall can also come from a backlog: more small replies than the link carries, which no stream can overtake. Only a
+// new connection gets rid of that.
 
 import { Role } from "./proto/quorate/v1/common_pb.js";
 import type { Header } from "./transport.js";
+
+/** Time without a reply that shows that the connection has no backlog. */
+const BACKLOG_PAUSE_MS = 500;
 
 /** A watch, a followed leader or a stream of keep-alives: its owner continues on a new stream. */
 export interface ResumableStream {
@@ -27,6 +33,8 @@ export class ReplyingServers {
   #isBalanced = false;
   /** Time of `performance.now()` at which a server with a leader last served a request. */
   #servedAt = -Infinity;
+  /** The first such time after the last pause. */
+  #busySince = -Infinity;
   /** The latest time at which a call or a keep-alive was sent that has its reply. */
   #answeredCallSentAt = -Infinity;
   /** The last time at which a stream has stalled. */
@@ -41,7 +49,9 @@ export class ReplyingServers {
   record({ serverId, role }: Header, showsProgress: boolean, now: number): void {
     this.#firstId ||= serverId;
     if (serverId !== 0 && serverId !== this.#firstId) this.#isBalanced = true;
-    if (showsProgress && role !== Role.LOOKING) this.#servedAt = now;
+    if (!showsProgress || role === Role.LOOKING) return;
+    if (now - this.#servedAt >= BACKLOG_PAUSE_MS) this.#busySince = now;
+    this.#servedAt = now;
   }
 
   recordAnsweredCall(sentAt: number): void {
@@ -70,8 +80,11 @@ export class ReplyingServers {
     this.onStall?.(serverId);
   }
 
-  /** Whether a new stream can reach a server that has served within this time. */
+  /** Whether a new stream can reach a server that has served within this time, and no backlog explains a stall. */
   hasOtherServer(withinMs: number): boolean {
-    return this.#isBalanced && performance.now() - this.#servedAt < withinMs;
+    const now = performance.now();
+    const isBusy = now - this.#servedAt < BACKLOG_PAUSE_MS && now - this.#busySince >= withinMs / 2;
+    const hasBacklog = isBusy && now - this.#answeredCallSentAt > withinMs;
+    return this.#isBalanced && now - this.#servedAt < withinMs && !hasBacklog;
   }
 }

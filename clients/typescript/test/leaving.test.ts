@@ -21,6 +21,7 @@ import { WatchResponseSchema } from "../src/proto/quorate/v1/watch_pb.js";
 import { StreamTreeResponseSchema, ZnodeService } from "../src/proto/quorate/v1/znode_pb.js";
 import { followLeader } from "../src/recipes/leader.js";
 import { RequestIds } from "../src/request-ids.js";
+import { ReplyingServers } from "../src/replying-servers.js";
 import { Session } from "../src/session.js";
 import { Clock } from "./clock.js";
 import { header, status } from "./fake.js";
@@ -490,6 +491,22 @@ test("a watch that has not started is replaced when another stream stalls", asyn
   await read;
   await pass(250);
   assert.deepEqual(await reopened(), [...LONG_LIVED, "Watch"]);
+});
+
+test("a stall behind a backlog takes the balanced connection", () => {
+  const isKept = (gapMs: number, answeredAgoMs: number) => {
+    const servers = new ReplyingServers();
+    for (let count = 40; count >= 0; count--) {
+      servers.record(
+        { ...header(1n), timelineId: 0n, serverId: 1 + (count % 2) },
+        true,
+        performance.now() - count * gapMs,
+      );
+    }
+    servers.recordAnsweredCall(performance.now() - answeredAgoMs);
+    return servers.hasOtherServer(3_000);
+  };
+  assert.deepEqual([isKept(100, 4_000), isKept(100, 2_000), isKept(600, 4_000)], [false, true, true]);
 });
 
 test("a watch that has not started is replaced once its connection turns out to be balanced", async (context) => {

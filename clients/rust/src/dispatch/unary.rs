@@ -45,7 +45,9 @@ pub(crate) async fn call(
         Op::KeepAlive(request) => Box::pin(call.keep_alive(request)),
         Op::Watch(_) | Op::CancelWatch(_) => return Err(Status::unimplemented("watches need a stream")),
     };
+    let sent_at = tokio::time::Instant::now();
     let (header, reply) = replying.await?;
+    connection.record_answered_call(sent_at);
     connections.record_header(connection, header.as_ref());
     Ok((header.map_or(0, |header| header.zxid), reply))
 }

@@ -74,6 +74,10 @@ const BUSY_CURATOR: Combination =
 const QUEUED_KEEP_ALIVE: Combination =
     Combination { route: Route::TcpProxy, link: Link::OneMbit, traffic: Traffic::Burst, ..PLAIN };
 
+/// The same with small events, behind a proxy at which a stall could also be the fault of one server.
+const BACKLOG: Combination =
+    Combination { route: Route::Http2Proxy, traffic: Traffic::SmallEvents, ..QUEUED_KEEP_ALIVE };
+
 /// One value takes longer than the stall timeout.
 const SLOW_READ: Combination =
     Combination { route: Route::TcpProxy, link: Link::OneMbit, traffic: Traffic::LargeReads, ..PLAIN };
@@ -90,7 +94,7 @@ fn slow_transfers() -> Vec<Combination> {
 
 /// The combinations in which a release has failed.
 fn fixed() -> Vec<Combination> {
-    let queued = QUEUED_KEEP_ALIVE.with_each(&LIBRARIES);
+    let queued = [QUEUED_KEEP_ALIVE.with_each(&LIBRARIES), BACKLOG.with_each(&LIBRARIES)].concat();
     [hidden_server(), LEADERLESS_SERVER.with_each(&LIBRARIES), vec![BUSY_CURATOR], queued, slow_transfers()].concat()
 }
 

@@ -124,7 +124,7 @@ class Channel:
                 elif reply.id:  # not the probe
                     has_progressed |= _is_progress(reply)
             if has_progressed and not is_looking:
-                self._servers.served_at = now
+                self._servers.record_service(now)
             if self._exclusive_id and any(reply.id == self._exclusive_id for reply in replies):
                 self._exclusive_id = 0
         return has_progressed

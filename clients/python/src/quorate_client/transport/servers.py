@@ -3,6 +3,9 @@
 A connection is *balanced* if a proxy passes its streams to different servers. If one of them fails, the client replaces
 only the stream, and after a stall also the others at that server. A new connection would spread all streams over all
 servers again, so that another one would fail.
+
+A stall can also come from a *backlog*: more small replies than the link carries, which no stream can overtake. Only a
+new connection gets rid of that.
 """
 
 from __future__ import annotations
@@ -12,6 +15,9 @@ import time
 
 from quorate_client.future import Future
 from quorate_client.messages import ROLE_LOOKING, Message
+
+BACKLOG_PAUSE = 0.5
+"""Time in seconds without a reply that shows that the connection has no backlog."""
 
 
 class Servers:
@@ -25,12 +31,19 @@ class Servers:
         """The latest time at which a call or a keep-alive was sent that has its reply."""
         self.stalled_at = -math.inf
         """The last time at which a stream has stalled."""
+        self._busy_since = -math.inf  # the first reply after the last pause
         self._first_id = 0
         self._given_up: dict[int, Future[None]] = {}
 
     def has_other(self, within: float) -> bool:
-        """Returns whether the connection is balanced, and one of its servers has served in these last seconds."""
-        return self.is_balanced and time.monotonic() - self.served_at < within
+        """Returns whether the connection is balanced, one of its servers has served in these last seconds, and no
+        backlog explains the stall of a stream."""
+        return self.is_balanced and time.monotonic() - self.served_at < within and not self._has_backlog(within)
+
+    def _has_backlog(self, within: float) -> bool:
+        now = time.monotonic()
+        is_busy = now - self.served_at < BACKLOG_PAUSE and now - self._busy_since >= within / 2
+        return is_busy and now - self.answered_call_sent_at > within
 
     def given_up(self, server_id: int) -> Future[None]:
         """Returns a future that is done when the client next gives up this server, and keeps the connection."""
@@ -59,4 +72,9 @@ class Servers:
     def record_reply(self, header: Message) -> None:
         self.record_id(header.server_id)
         if header.role != ROLE_LOOKING:
-            self.served_at = time.monotonic()
+            self.record_service(time.monotonic())
+
+    def record_service(self, now: float) -> None:
+        if now - self.served_at >= BACKLOG_PAUSE:
+            self._busy_since = now
+        self.served_at = now

@@ -57,6 +57,8 @@ struct Call {
     is_repeatable: bool,
     deadline: Instant,
     began: Option<Instant>,
+    /// Of the last attempt.
+    sent_at: Option<Instant>,
     /// Position in the order of the calls, from 1. A keep-alive request has the number of the call before it.
     call_number: u64,
     /// An earlier attempt was sent, and the stream broke before its reply.
@@ -177,6 +179,7 @@ impl State {
             deadline,
             began,
             call_number: self.last_call_number,
+            sent_at: None,
             reply_lost: false,
             progress: Progress::Queued,
             waker: Some(waker),
@@ -341,6 +344,7 @@ impl State {
                 break;
             }
             call.progress = Progress::Sent;
+            call.sent_at = Some(now);
             self.in_flight += usize::from(call.is_in_flight());
             operations += 1;
             has_unrepeatable |= !call.is_repeatable;
@@ -413,6 +417,11 @@ impl State {
             None => Err(Error::unexpected_reply()),
         };
         self.complete_with(reply.id, outcome, deferred);
+    }
+
+    /// Returns when the call with this id on the wire was sent, unless it was cancelled.
+    pub(super) fn sent_at(&self, id: u64) -> Option<Instant> {
+        self.calls.get(KeyData::from_ffi(id).into())?.sent_at
     }
 
     /// Processes the server's answer to the call with this id on the wire.

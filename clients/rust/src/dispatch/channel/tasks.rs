@@ -303,6 +303,7 @@ fn dispatch(
     shared.connections.record_header(connection, message.header.as_ref());
     let (mut session_change, mut lacks_leader) = (None, false);
     let now = Instant::now();
+    let mut latest_sent_at = None;
     let mut state = shared.state.lock();
     for item in message.items {
         match item.item {
@@ -311,6 +312,7 @@ fn dispatch(
                 if is_unavailable(&reply) && connection.is_balanced() {
                     state.drain();
                 }
+                latest_sent_at = latest_sent_at.max(state.sent_at(reply.id));
                 state.complete(reply, deferred);
             }
             Some(v1::channel_item::Item::Session(change)) => session_change = Some(change),
@@ -321,6 +323,9 @@ fn dispatch(
     state.record_message(now, message.header.map_or(0, |header| header.zxid));
     let is_drained = state.is_drained();
     drop(state);
+    if let Some(sent_at) = latest_sent_at {
+        connection.record_answered_call(sent_at);
+    }
     shared.run_deferred(deferred);
     let session = session_change.map_or(SessionState::Connected, |change| SessionState::from_wire(change.state()));
     shared.set_session_state(session);

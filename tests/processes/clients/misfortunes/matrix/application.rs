@@ -21,6 +21,7 @@ use crate::clients::reports::Line;
 
 /// The number of znodes, and the size of each.
 const BURST: (usize, usize) = (50, 40_000);
+const SMALL_EVENTS: (usize, usize) = (1_500, 1_400);
 const LARGE_STATE: (usize, usize) = (2_000, 2_000);
 
 /// The clients of a slow ensemble start in groups, evenly over 10 s. If their timers ran in step, the load would depend
@@ -100,10 +101,10 @@ impl Application {
             Traffic::LargeReads => self.add_caller(Calls::LargeReads, TRANSFER_BYTES, servers).await,
             Traffic::LargeWrites => self.add_caller(Calls::LargeWrites, 0, servers).await,
             Traffic::Pipeline => self.add_caller(Calls::Pipelines, 0, servers).await,
-            Traffic::Burst => {
+            Traffic::Burst | Traffic::SmallEvents => {
                 let subscriber = belief("discovery", state);
                 consume(&mut self.program, &subscriber);
-                self.loader = Some((subscriber, BURST.0));
+                self.loader = Some((subscriber, self.burst().0));
                 self.wait("the subscription", |this| this.loader.iter().all(|(it, _)| it.shows == "0")).await;
             }
             Traffic::LargeState | Traffic::PausedReader => {
@@ -150,12 +151,17 @@ impl Application {
         }
     }
 
+    fn burst(&self) -> (usize, usize) {
+        if self.combination.traffic == Traffic::SmallEvents { SMALL_EVENTS } else { BURST }
+    }
+
     pub(super) fn begin_traffic(&mut self, servers: &Servers) {
         self.started = Instant::now();
         let Some((loader, _)) = &self.loader else { return };
-        if self.combination.traffic == Traffic::Burst {
+        if matches!(self.combination.traffic, Traffic::Burst | Traffic::SmallEvents) {
+            let burst = self.burst();
             let (operator, path) = (servers.operator.clone(), loader.path.clone());
-            tokio::spawn(async move { fill(&operator, &path, BURST).await });
+            tokio::spawn(async move { fill(&operator, &path, burst).await });
         } else {
             consume(&mut self.program, loader);
         }
@@ -222,7 +228,8 @@ fn consume(program: &mut Program, belief: &Belief) {
 
 async fn fill(operator: &quorate_client::Client, parent: &str, (count, bytes): (usize, usize)) {
     let numbers: Vec<usize> = (0..count).collect();
-    for numbers in numbers.chunks(numbers.len() / 50) {
+    let per_txn = if (count, bytes) == SMALL_EVENTS { 1 } else { count / 50 };
+    for numbers in numbers.chunks(per_txn) {
         let creations = numbers.iter().map(|number| operator.create(format!("{parent}/{number}"), vec![b'x'; bytes]));
         creations.fold(operator.multi(), |multi, create| multi.add(create)).await.unwrap().into_result().unwrap();
     }

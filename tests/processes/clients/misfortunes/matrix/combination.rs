@@ -70,6 +70,8 @@ pub(super) enum Traffic {
     SteadyReads,
     /// 50 events of 40 kB at once.
     Burst,
+    /// 1,500 events of 1.4 kB at once, none of which is a slow transfer. Only in fixed combinations.
+    SmallEvents,
     /// A cache loads 2,000 znodes of 2 kB.
     LargeState,
     /// Two values of 600 kB, one after the other.

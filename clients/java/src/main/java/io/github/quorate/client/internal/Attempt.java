@@ -35,6 +35,7 @@ final class Attempt<Q extends Message, R> extends CompletableFuture<List<R>>
 
   private final Rpc<Q, R> rpc;
   private final Q request;
+  private final long startedAt = System.nanoTime();
   private final long deadline;
   private final long stallNanos;
   private final TransferProgress transfers;
@@ -71,7 +72,7 @@ final class Attempt<Q extends Message, R> extends CompletableFuture<List<R>>
     this.request = request;
     this.deadline = deadline;
     this.stallNanos = stallTimeout.toNanos();
-    this.due = System.nanoTime() + stallNanos;
+    this.due = startedAt + stallNanos;
     this.transfers = transfers;
     this.isRepeatable = isRepeatable;
   }
@@ -137,6 +138,10 @@ final class Attempt<Q extends Message, R> extends CompletableFuture<List<R>>
 
   boolean isSent() {
     return isSent;
+  }
+
+  long startedAt() {
+    return startedAt;
   }
 
   long stallNanos() {

@@ -231,6 +231,7 @@ final class ChannelLane {
       for (ChannelItem item : message.getItemsList()) {
         Attempt<?, ?> call = item.hasReply() ? takeCall(sender, item.getReply(), now) : null;
         if (call != null) {
+          connection.servers().recordAnsweredCall(call.startedAt());
           call.onReply(item.getReply(), message.getHeader());
         }
       }

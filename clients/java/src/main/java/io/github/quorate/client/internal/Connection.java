@@ -30,7 +30,7 @@ final class Connection {
   private final Settings settings;
   private final Delays delays;
   private final Map<ChannelKind, ChannelLane> lanes = new EnumMap<>(ChannelKind.class);
-  private final ServersBehind servers = new ServersBehind();
+  private final ServersBehind servers = new ServersBehind(System::nanoTime);
   private final IdleCheck idleCheck;
 
   /** Whether the last probe has failed. */
@@ -140,6 +140,7 @@ final class Connection {
                 ReplyHeader header = call.rpc().header().apply(response);
                 call.setServerId(header.getServerId());
                 onReply(header);
+                servers.recordAnsweredCall(call.startedAt());
                 if (responses.isEmpty()) {
                   call.checkConfirmation(response);
                 }

@@ -4,6 +4,7 @@ import java.time.Duration;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
+import java.util.function.LongSupplier;
 
 /**
  * What the replies on a connection show about its servers.
@@ -11,13 +12,31 @@ import java.util.Set;
  * <p>A connection is <i>balanced</i> if a proxy passes its streams to different servers. A stream
  * that fails there is replaced alone. A new connection would spread all streams over all servers
  * again, so one of them would meet the faulty server each time.
+ *
+ * <p>A stall can also come from a <i>backlog</i>: more small replies than the link carries, which
+ * no stream can overtake. Only a new connection gets rid of that.
  */
 final class ServersBehind {
+  /** Time without a reply that shows that the connection has no backlog. */
+  private static final long BACKLOG_PAUSE_NANOS = Duration.ofMillis(500).toNanos();
+
+  private final LongSupplier nanoTime;
   private final Set<ResumableStream> resumable = new HashSet<>();
   private int firstId;
   private boolean isBalanced;
   private boolean hasServed;
   private long servedAt;
+
+  /** The first reply after the last pause. */
+  private long busySince;
+
+  /** The latest time at which a call or a keep-alive was sent that has its reply. */
+  private long answeredCallSentAt;
+
+  ServersBehind(LongSupplier nanoTime) {
+    this.nanoTime = nanoTime;
+    answeredCallSentAt = nanoTime.getAsLong();
+  }
 
   /**
    * Records the header of a message.
@@ -31,8 +50,18 @@ final class ServersBehind {
     }
     isBalanced |= id != 0 && id != firstId;
     if (isServing) {
+      long now = nanoTime.getAsLong();
+      if (!hasServed || now - servedAt >= BACKLOG_PAUSE_NANOS) {
+        busySince = now;
+      }
       hasServed = true;
-      servedAt = System.nanoTime();
+      servedAt = now;
+    }
+  }
+
+  synchronized void recordAnsweredCall(long sentAt) {
+    if (sentAt - answeredCallSentAt > 0) {
+      answeredCallSentAt = sentAt;
     }
   }
 
@@ -59,8 +88,15 @@ final class ServersBehind {
     return isBalanced;
   }
 
-  /** Whether the connection is balanced, and a server has served on it within this time. */
+  /**
+   * Whether the connection is balanced, a server has served on it within this time, and no backlog
+   * explains a stall.
+   */
   synchronized boolean hasOther(Duration within) {
-    return isBalanced && hasServed && System.nanoTime() - servedAt < within.toNanos();
+    long now = nanoTime.getAsLong();
+    long withinNanos = within.toNanos();
+    boolean isBusy = now - servedAt < BACKLOG_PAUSE_NANOS && now - busySince >= withinNanos / 2;
+    boolean hasBacklog = isBusy && now - answeredCallSentAt > withinNanos;
+    return isBalanced && hasServed && now - servedAt < withinNanos && !hasBacklog;
   }
 }

@@ -226,6 +226,7 @@ public final class SessionKeeper implements AutoCloseable {
     }
     if (sentAt != null) {
       health.extendUntil(sentAt + timeout.toNanos());
+      connection.servers().recordAnsweredCall(System.nanoTime() - (clock.getAsLong() - sentAt));
     }
   }
 
