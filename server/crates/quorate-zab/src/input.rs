@@ -25,6 +25,8 @@ pub enum Input {
     LinkDown(ServerId),
     /// Whether the host of a server has refused the latest attempt to open its link. Reported when that changes.
     Refusing { peer: ServerId, is_refusing: bool },
+    /// The transport has refused a server with a certificate of the ensemble's CA, because it knows no address of it.
+    UnknownPeer(ServerId),
     /// The transport has measured the round trip to a server: before [`Input::LinkUp`], and then now and then.
     RoundTrip { peer: ServerId, ms: u64 },
     /// A server has announced its features in the hello of the link to it: before [`Input::LinkUp`].

@@ -1,11 +1,12 @@
 //! `Local`: the state of a server that does not depend on its role: log, promise, clock, and data about its peers.
 
 use alloc::boxed::Box;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use bytes::Bytes;
 use quorate_types::{
-    Epoch, Features, Frame, FrameKind, IncarnationId, LogPosition, Member, Members, Role, ServerId, TimelineId, Zxid,
+    Epoch, Features, Frame, FrameKind, IncarnationId, LogPosition, Member, MemberRole, Members, Role, ServerId,
+    TimelineId, Zxid,
 };
 
 use crate::ahead_of_disk::AheadOfDisk;
@@ -40,6 +41,8 @@ pub(crate) struct Local {
     pub(crate) voting_status: VotingStatus,
     /// See [`crate::DurableState::may_bootstrap`].
     pub(crate) may_bootstrap: bool,
+    /// The senders of [`crate::Input::UnknownPeer`], until this server counts.
+    pub(crate) unknown_peers: BTreeSet<ServerId>,
     pub(crate) history: History,
     /// The active configurations, which decide what a quorum is: see [`Local::configs_of`].
     pub(crate) configs: Configs,
@@ -264,6 +267,7 @@ impl Local {
 
     fn on_readmitted(&mut self, out: &mut Vec<Output>) {
         self.voting_status = VotingStatus::Voter;
+        self.unknown_peers.clear();
         self.configs = Local::configs_of(&self.history, &self.config, self.voting_status);
         self.report_members(out);
     }
@@ -381,6 +385,11 @@ impl Local {
                 servers.entry(*server).or_insert_with(|| member.clone());
             }
         }
+        if self.voting_status == VotingStatus::Amnesiac {
+            for server in &self.config.former_members {
+                servers.entry(*server).or_insert(Member { role: MemberRole::Participant, address: Bytes::new() });
+            }
+        }
         servers.extend(self.peer_configs.servers());
         servers
     }
@@ -390,7 +399,7 @@ impl Local {
     pub(crate) fn servers_to_ask(&self) -> Vec<ServerId> {
         // An amnesiac server asks all servers: its log may be old, and name the present leader as an observer.
         let may_vote = |server: &ServerId, member: &Member| {
-            let is_named = member.role == crate::MemberRole::Participant || self.configs.is_voter(*server);
+            let is_named = member.role == MemberRole::Participant || self.configs.is_voter(*server);
             is_named || self.peer_configs.is_voter(*server) || self.voting_status == VotingStatus::Amnesiac
         };
         let mut servers = self.known_servers();
@@ -424,7 +433,7 @@ impl Local {
     }
 
     fn notification(&self, to: ServerId, view: &LeaderView) -> Notification {
-        let members = self.configs.newest().or(self.peer_configs.newest()).unwrap_or(&self.config.founding).clone();
+        let members = self.members_to_report(to);
         let LeaderView { role, vote, epoch } = *view;
         let is_blank = role == Role::Looking && self.is_blank();
         let (round, may_vote, unreachable) = (self.round, Some(self.may_vote()), self.unreachable());
@@ -442,6 +451,18 @@ impl Local {
             provenance,
             roll_call: self.roll_call_for(to),
         }
+    }
+
+    /// See [`Notification::members`].
+    fn members_to_report(&self, to: ServerId) -> Members {
+        if let Some(members) = self.configs.newest().or(self.peer_configs.newest()) {
+            return members.clone();
+        }
+        // The settings may be older than the receiver. If they do not name it, it must not conclude that this empty
+        // server has another history.
+        let mut members = self.config.founding.clone();
+        members.servers.entry(to).or_insert(Member { role: MemberRole::Observer, address: Bytes::new() });
+        members
     }
 
     /// The known servers to which this server's links are down.

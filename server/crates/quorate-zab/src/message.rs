@@ -210,7 +210,7 @@ pub struct Notification {
     /// The leader's epoch; `None` while looking, and before the leader has one.
     pub epoch: Option<Epoch>,
     /// The newest configuration in the sender's log. If the log has none: the newest that a peer has reported to the
-    /// sender, or the configured members. Used only to find a leader.
+    /// sender, or the configured members and the receiver. Used only to find a leader.
     pub members: Members,
     /// The sender looks for a leader, and has never logged or promised anything, so it may found an ensemble. If the
     /// receiver has started after the notification was sent, it must not rely on this: before its start, the two

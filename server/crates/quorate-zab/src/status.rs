@@ -156,6 +156,13 @@ impl Zab {
         }
     }
 
+    /// The servers that have tried to connect to this amnesiac server, and that it still does not know.
+    #[must_use]
+    pub fn unknown_peers(&self) -> Vec<ServerId> {
+        let is_unknown = |server: &ServerId| !self.local.reported_members.contains_key(server);
+        self.local.unknown_peers.iter().copied().filter(is_unknown).collect()
+    }
+
     /// The configured members, if this server leads and its log names no other member. The replica adds them to the
     /// ensemble once a quorum of them is up to date.
     #[must_use]

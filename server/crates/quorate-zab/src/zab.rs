@@ -1,7 +1,7 @@
 //! `Zab`: the agreement protocol on one server. This file has the transitions between the roles; `election`,
 //! `following` and `leading` have the behavior within each role.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use quorate_types::{LogPosition, Role, ServerId, Zxid};
 
@@ -104,6 +104,7 @@ impl Zab {
             promise,
             voting_status,
             may_bootstrap,
+            unknown_peers: BTreeSet::new(),
             configs: Local::configs_of(&history, &config, voting_status),
             peer_configs: PeerConfigs::default(),
             reported_members: BTreeMap::new(),
@@ -222,6 +223,10 @@ impl Zab {
                 self.local.links.set_refusing(peer, is_refusing);
                 None
             }
+            Input::UnknownPeer(peer) => {
+                self.on_unknown_peer(peer, out);
+                None
+            }
             Input::Notified { from, notification } => {
                 self.local.links.set_provenance(from, &notification.provenance);
                 self.local.links.set_has_leader(from, notification.epoch.is_some());
@@ -316,6 +321,17 @@ impl Zab {
             self.local.notify(peer, &view, out);
         }
         transition
+    }
+
+    /// The peer may have data. This server stops reporting itself as blank, so that the other founders wait, too.
+    fn on_unknown_peer(&mut self, peer: ServerId, out: &mut Vec<Output>) {
+        if self.local.voting_status == VotingStatus::Voter {
+            return;
+        }
+        self.local.unknown_peers.insert(peer);
+        if core::mem::take(&mut self.local.may_bootstrap) {
+            self.local.links.listeners().for_each(|server| self.send_roll_call(server, out));
+        }
     }
 
     fn on_notification(

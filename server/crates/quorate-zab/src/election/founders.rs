@@ -11,6 +11,9 @@
 //!
 //! If any server reports that it is not blank, an ensemble exists already, perhaps with other voters than the founding
 //! ones. Then this server waits until a leader readmits it, like every amnesiac server.
+//!
+//! It also waits after [`crate::Input::UnknownPeer`], because that peer cannot report anything. For example, an ensemble
+//! has grown from servers 1 to 3 to five, and the first three have lost their disks, and still list only each other.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;

@@ -77,6 +77,18 @@ fn new_members_alone_begin_no_ensemble() {
 }
 
 #[test]
+fn empty_server_whose_settings_lack_the_first_one_does_not_halt_it() {
+    let (mut world, last) = single_server_with_data();
+    world.config.configured = vec![TWO, THREE];
+    world.server(TWO).disk.may_bootstrap = false;
+    world.start(TWO);
+    world.config.configured = vec![ONE, TWO, THREE];
+    start(&mut world, &[ONE, THREE]);
+    expand(&mut world);
+    assert!(delivered(&world, TWO) >= last);
+}
+
+#[test]
 fn first_server_leads_alone_until_others_join() {
     let (mut world, last) = single_server_with_data();
     world.start(ONE);

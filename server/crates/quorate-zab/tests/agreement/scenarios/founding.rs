@@ -63,6 +63,33 @@ fn wiped_majority_begins_no_ensemble() {
     assert_eq!(world.server(THREE).disk.last().zxid, last);
 }
 
+#[test]
+fn unknown_peer_at_one_founder_keeps_all_from_beginning() {
+    let mut world = undeclared_ensemble();
+    start(&mut world, &[ONE, TWO]);
+    world.run(500);
+    world.step(ONE, Input::UnknownPeer(FIVE));
+    world.run(20);
+    world.start(THREE);
+    world.run(5_000);
+    assert_eq!(world.leader(), None);
+    assert_eq!(world.zab(ONE).unwrap().unknown_peers(), [FIVE]);
+    assert!(!world.zab(ONE).unwrap().members().contains_key(&FIVE), "nothing is sent to the peer");
+}
+
+#[test]
+fn unknown_peer_keeps_no_empty_server_from_joining() {
+    let mut world = three_servers();
+    start_and_settle(&mut world, &[ONE, TWO, THREE]);
+    crash(&mut world, &[ONE]);
+    world.wipe(ONE);
+    world.start(ONE);
+    world.step(ONE, Input::UnknownPeer(FIVE));
+    settle(&mut world);
+    assert!(world.run_until(5_000, |world| !world.zab(ONE).unwrap().is_amnesiac_voter()));
+    assert_eq!(world.zab(ONE).unwrap().unknown_peers(), []);
+}
+
 /// Server 1 of two, with an empty disk.
 fn blank_server() -> Zab {
     let start = DurableState {
