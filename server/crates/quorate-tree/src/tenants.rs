@@ -7,7 +7,8 @@
 //! | `/zookeeper/tenants` | nothing; its mzxid changes when a record is deleted |
 //! | `/zookeeper/tenants/NAME` | state and limits of a tenant, see [`record`] |
 //! | `/zookeeper/tenants/NAME/revocation-..` | tokens of the tenant that are refused; a TTL znode |
-//! | `/zookeeper/tenants/-/revocation-..` | tokens that are refused in all tenants, and outside of tenants |
+//! | `/zookeeper/tenants/NAME/checkpoint` | only with long-lived tokens: see [`revocations`] |
+//! | `/zookeeper/tenants/-/..` | the same for tokens that are refused in all tenants, and outside of tenants |
 //!
 //! Only changes of tenants write these znodes ([`crate::pending`]). The znodes of a tenant are at and below its *root*,
 //! `/tenants/NAME`. [`Tree::check_tenant`] decides who may use them.
@@ -15,6 +16,7 @@
 mod read;
 mod record;
 mod restored;
+mod revocations;
 mod usage;
 
 use alloc::collections::BTreeMap;
@@ -23,17 +25,20 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use quorate_types::tenant::TENANTS;
-use quorate_types::{Caller, Code, Error, TenantId, TenantLimits, TenantName, TenantState, Zxid, path};
+use quorate_types::{Caller, Code, Error, NodeKind, TenantId, TenantLimits, TenantName, TenantState, Zxid, path};
 
 pub(crate) use self::read::unknown_tenant;
-pub(crate) use self::record::{REVOCATION, RecordData, revocation_text};
+pub(crate) use self::record::{CHECKPOINT, Checkpoint, REVOCATION, RecordData, revocation_name, revocation_text};
+use self::revocations::Kind;
+pub(crate) use self::revocations::{EXTENDED_TTL_MS, Revocations, TOKENS_EXPIRE_MS};
+pub use self::revocations::{LIFETIME_S_MAX, SHORT_LIFETIME_S_MAX};
 pub(crate) use self::usage::{TenantUsages, covered_sessions, znode_overhead};
 use crate::acl::{is_super, tenant_hash};
 use crate::znode::{Znode, ZnodeId};
 use crate::{Tree, reserved};
 
-/// Time after which every issued token has expired: the maximum lifetime of tokens, and a day for wrong clocks.
-pub(crate) const TOKENS_EXPIRE_MS: u64 = 8 * 24 * 60 * 60 * 1_000;
+/// A token may be this much older than its tenant, because the clock of its issuer may be behind.
+const CLOCK_DIFFERENCE_S_MAX: u64 = 30;
 
 /// Name of the znode whose revocations apply to all tokens. No tenant can have it.
 pub(crate) const ALL: &str = "-";
@@ -64,39 +69,17 @@ pub struct TenantRecord {
     revocations: Revocations,
 }
 
-/// The revocations of each subject, sorted. A revocation is a time in seconds since the Unix epoch: tokens that were
-/// issued until then are refused. The empty subject stands for all subjects.
-#[derive(Clone, Debug, Default)]
-struct Revocations(BTreeMap<String, Vec<u64>>);
-
-impl Revocations {
-    fn include(&self, subject: &str, issued_s: u64) -> bool {
-        let until_s = |subject: &str| self.0.get(subject).and_then(|seconds| seconds.last().copied());
-        until_s("").max(until_s(subject)).is_some_and(|until_s| issued_s <= until_s)
-    }
-
-    fn add(&mut self, subject: &str, until_s: u64) {
-        let seconds = self.0.entry(String::from(subject)).or_default();
-        let at = seconds.partition_point(|second| *second <= until_s);
-        seconds.insert(at, until_s);
-    }
-
-    fn remove(&mut self, subject: &str, until_s: u64) {
-        let Some(seconds) = self.0.get_mut(subject) else { return };
-        if let Ok(at) = seconds.binary_search(&until_s) {
-            seconds.remove(at);
-        }
-        if seconds.is_empty() {
-            self.0.remove(subject);
-        }
-    }
-}
-
 impl Tenants {
     /// Whether there are neither tenants nor revoked tokens.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.by_root.is_empty() && self.revocations.0.is_empty()
+        self.by_root.is_empty() && self.revocations.is_empty()
+    }
+
+    /// Whether there are tenants, or tokens were ever revoked.
+    #[must_use]
+    pub fn can_refuse_tokens(&self) -> bool {
+        !self.by_root.is_empty() || self.revocations.creations > 0
     }
 
     #[must_use]
@@ -151,6 +134,27 @@ impl Tenants {
         self.revocations.include(subject, issued_s)
             || in_tenant.is_some_and(|revocations| revocations.include(subject, issued_s))
     }
+
+    /// Whether a long-lived token is older than its tenant, or than a revocation that may have been forgotten.
+    #[must_use]
+    pub fn is_too_old(&self, tenant: Option<&TenantName>, issued_s: u64, now_s: u64) -> bool {
+        let in_tenant = tenant.and_then(|name| self.get(name)).map(|record| &record.revocations);
+        in_tenant.into_iter().chain([&self.revocations]).any(|revocations| issued_s < revocations.valid_from_s(now_s))
+    }
+
+    /// The revocations that concern callers, by the name of their parent.
+    pub(crate) fn revocations(&self) -> impl Iterator<Item = (&str, &Revocations)> {
+        let has_callers = |record: &&TenantRecord| matches!(record.state, TenantState::Active | TenantState::Suspended);
+        let of_tenants = self.iter().filter(has_callers).map(|record| (record.name.as_str(), &record.revocations));
+        core::iter::once((ALL, &self.revocations)).chain(of_tenants)
+    }
+
+    fn revocations_mut(&mut self, parent: &str) -> Option<&mut Revocations> {
+        if parent == ALL {
+            return Some(&mut self.revocations);
+        }
+        self.by_root.get_mut(path::join(TENANTS, parent).as_str()).map(|record| &mut record.revocations)
+    }
 }
 
 /// The beginning of `path` that has the form of a tenant's root, `/tenants/NAME`. There need not be such a tenant.
@@ -188,8 +192,10 @@ impl Tree {
         } else if let Some(below) = below.strip_prefix('/') {
             match below.split_once('/') {
                 None => self.update_record(below, found),
-                Some((name, _)) => self.update_revocation(name, data, found.is_some()),
+                Some((parent, CHECKPOINT)) => self.update_checkpoint(parent, found),
+                Some((parent, name)) => self.update_revocation(parent, name, data, found),
             }
+            self.update_parent(below.split_once('/').map_or(below, |(parent, _)| parent));
         }
     }
 
@@ -222,20 +228,38 @@ impl Tree {
         }
     }
 
-    fn update_revocation(&mut self, name: &str, data: &[u8], exists: bool) {
-        let Some((until_s, subject)) = record::parse_revocation(data) else { return };
-        let tenants = Arc::make_mut(&mut self.tenants);
-        let revocations = if name == ALL {
-            &mut tenants.revocations
-        } else {
-            let Some(record) = tenants.by_root.get_mut(path::join(TENANTS, name).as_str()) else { return };
-            &mut record.revocations
-        };
-        if exists {
-            revocations.add(subject, until_s);
-        } else {
-            revocations.remove(subject, until_s);
+    /// Copies what the revocations below the znode `parent` need to know about it.
+    fn update_parent(&mut self, parent: &str) {
+        let znode = self.lookup(&path::join(reserved::TENANT_REGISTRY, parent)).map(|id| &self.slab[id]);
+        let Some(revocations) = Arc::make_mut(&mut self.tenants).revocations_mut(parent) else { return };
+        revocations.creations = znode.map_or(0, Znode::creations);
+        if let Some(znode) = znode
+            && parent != ALL
+        {
+            let created_s = u64::try_from(znode.stat().ctime_ms / 1_000).unwrap_or_default();
+            revocations.created_s = created_s.saturating_sub(CLOCK_DIFFERENCE_S_MAX);
         }
+    }
+
+    fn update_checkpoint(&mut self, parent: &str, found: Option<ZnodeId>) {
+        let znode = found.map(|id| &self.slab[id]);
+        let Some(revocations) = Arc::make_mut(&mut self.tenants).revocations_mut(parent) else { return };
+        revocations.checkpoint = znode.and_then(|znode| Checkpoint::parse(znode.bytes()));
+        // Only a restore writes a checkpoint in the txn that creates its parent.
+        revocations.is_restored = znode.is_some_and(|znode| znode.mzxid == self.slab[znode.parent].stat().czxid);
+    }
+
+    fn update_revocation(&mut self, parent: &str, name: &str, data: &[u8], found: Option<ZnodeId>) {
+        let Some((until_s, subject)) = record::parse_revocation(data) else { return };
+        let Some(number) = name.strip_prefix(REVOCATION).and_then(|number| number.parse().ok()) else { return };
+        let Some(revocations) = Arc::make_mut(&mut self.tenants).revocations_mut(parent) else { return };
+        let kind = match found.map(|id| self.slab[id].kind()) {
+            None => return revocations.remove(number, subject, until_s),
+            Some(NodeKind::Ttl { ttl_ms: EXTENDED_TTL_MS }) => Kind::Extended,
+            Some(_) if subject.is_empty() => Kind::OfAll,
+            Some(_) => Kind::OfSubject,
+        };
+        revocations.add(number, kind, subject, until_s);
     }
 
     /// The names of the children of the znode at `path`, sorted.

@@ -6,6 +6,7 @@ mod deletes;
 pub(crate) mod fixture;
 mod imports;
 mod lifetimes;
+mod long_lived;
 mod multi;
 mod overhead;
 mod properties;

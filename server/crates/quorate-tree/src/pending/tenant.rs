@@ -16,7 +16,7 @@ use quorate_types::{
 use super::preparation::Preparation;
 use super::{Decision, Pending, PrepareRequest, Prepared};
 use crate::children::ChildCursor;
-use crate::tenants::{ALL, REVOCATION, RecordData, TOKENS_EXPIRE_MS, revocation_text, unknown_tenant};
+use crate::tenants::{ALL, CHECKPOINT, REVOCATION, RecordData, TOKENS_EXPIRE_MS, revocation_text, unknown_tenant};
 use crate::znode::ZnodeId;
 use crate::{TenantRecord, Tree, reserved};
 
@@ -142,10 +142,11 @@ impl Preparation<'_> {
             // The new revocation includes the earlier ones. If their deletes do not all fit into this txn, some stay.
             self.delete_leaves_first(&record, DeletedPart::Descendants)?;
         }
-        if self.existing(&record)?.stat.num_children >= REVOCATIONS_MAX {
+        let checkpoints = u32::from(self.znode(&path::join(&record, CHECKPOINT)).is_some());
+        if self.existing(&record)?.stat.num_children - checkpoints >= REVOCATIONS_MAX {
             let detail = format!(
                 "there are {REVOCATIONS_MAX} revocations, the maximum: revoke all tokens of the tenant, or wait until \
-                 the oldest revocation has expired after 8 days"
+                 the oldest revocation has expired: after 8 days, or a year if an issuer allows long-lived tokens"
             );
             return Err(Error::new(Code::TooMany, detail));
         }
@@ -155,14 +156,20 @@ impl Preparation<'_> {
         self.create_internal(&path, mode, Some(revocation_text(until_s, subject)), Acl::new(Vec::new()))
     }
 
-    fn create_if_missing(&mut self, path: &str, acl: &Acl) -> Result<(), Error> {
+    pub(super) fn create_if_missing(&mut self, path: &str, acl: &Acl) -> Result<(), Error> {
         match self.znode(path) {
             Some(_) => Ok(()),
             None => self.create_internal(path, CreateMode::Persistent, None, acl.clone()),
         }
     }
 
-    fn create_internal(&mut self, path: &str, mode: CreateMode, data: Option<Bytes>, acl: Acl) -> Result<(), Error> {
+    pub(super) fn create_internal(
+        &mut self,
+        path: &str,
+        mode: CreateMode,
+        data: Option<Bytes>,
+        acl: Acl,
+    ) -> Result<(), Error> {
         let parent = path::parent(path).expect("the server does not create the root");
         self.create_one(parent, path, mode, data, acl)
     }
@@ -254,7 +261,7 @@ impl Pending {
         Some(prepared)
     }
 
-    /// Whether a step of deleting tenants is pending.
+    /// Whether a step of deleting tenants, or of extending revocations, is pending.
     #[must_use]
     pub fn is_cleaning_up(&self) -> bool {
         self.tenant_cleanup.is_some()
@@ -277,6 +284,6 @@ impl Tree {
     }
 }
 
-fn record_path(name: &str) -> String {
+pub(super) fn record_path(name: &str) -> String {
     path::join(reserved::TENANT_REGISTRY, name)
 }

@@ -1,4 +1,5 @@
-//! The text of the znodes in the registry: `key=value` lines for a tenant, and a time with a subject for a revocation.
+//! The text of the znodes in the registry: `key=value` lines for a tenant and a checkpoint, and a time with a subject for
+//! a revocation.
 //!
 //! A missing limit means no limit. Unknown keys are ignored, so that later releases can add some.
 
@@ -11,6 +12,9 @@ use quorate_types::{TenantId, TenantLimits, TenantState, Zxid};
 
 /// Prefix of the names of revocations, which are sequential.
 pub(crate) const REVOCATION: &str = "revocation-";
+
+/// Name of the znode with a [`Checkpoint`]. It sorts before the revocations, so a restore makes it the first child.
+pub(crate) const CHECKPOINT: &str = "checkpoint";
 
 /// The content of a tenant's record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,12 +35,9 @@ impl RecordData {
     /// `None` for a text without a valid id and state.
     pub(crate) fn parse(text: &[u8]) -> Option<RecordData> {
         let text = core::str::from_utf8(text).ok()?;
-        let value = |wanted: &str| {
-            text.lines().filter_map(|line| line.split_once('=')).find(|(key, _)| *key == wanted).map(|(_, value)| value)
-        };
-        let number = |key: &str| value(key).and_then(|value| value.parse::<u64>().ok());
+        let number = |key: &str| number_in(text, key);
         let id = TenantId(Zxid(number("id")?));
-        let state = value("state")?;
+        let state = value_in(text, "state")?;
         let (state, _) = STATES.iter().find(|(_, name)| *name == state)?;
         let limits = TenantLimits {
             znodes: number("znodes"),
@@ -70,6 +71,48 @@ impl RecordData {
         }
         Bytes::from(text)
     }
+}
+
+/// How far a leader has extended the revocations beside this znode: see [`super::revocations`].
+///
+/// The text has no space, so that earlier releases do not take it for a revocation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Checkpoint {
+    /// The number that this znode would have if it were sequential.
+    pub(crate) number: u64,
+    /// The revocations with lower numbers were extended, or are accounted for in `valid_from_s`.
+    pub(crate) extended_below: u64,
+    /// Long-lived tokens that were issued before this second are refused.
+    pub(crate) valid_from_s: u64,
+}
+
+impl Checkpoint {
+    pub(super) fn parse(text: &[u8]) -> Option<Checkpoint> {
+        let text = core::str::from_utf8(text).ok()?;
+        Some(Checkpoint {
+            number: number_in(text, "number")?,
+            extended_below: number_in(text, "extended_below")?,
+            valid_from_s: number_in(text, "valid_from")?,
+        })
+    }
+
+    pub(crate) fn to_bytes(self) -> Bytes {
+        let Checkpoint { number, extended_below, valid_from_s } = self;
+        Bytes::from(format!("number={number}\nextended_below={extended_below}\nvalid_from={valid_from_s}\n"))
+    }
+}
+
+fn value_in<'a>(text: &'a str, wanted: &str) -> Option<&'a str> {
+    text.lines().filter_map(|line| line.split_once('=')).find(|(key, _)| *key == wanted).map(|(_, value)| value)
+}
+
+fn number_in(text: &str, key: &str) -> Option<u64> {
+    value_in(text, key)?.parse().ok()
+}
+
+/// The name of the revocation with this sequence number.
+pub(crate) fn revocation_name(number: u64) -> String {
+    format!("{REVOCATION}{number:010}")
 }
 
 /// The data of a revocation: the last second in which a refused token was issued, and the subject.

@@ -2,7 +2,6 @@
 //! Tenants that only the backup has are suspended, because an operator may have deleted them for a reason.
 
 use alloc::collections::BTreeSet;
-use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -10,7 +9,7 @@ use bytes::Bytes;
 use quorate_types::tenant::TENANTS;
 use quorate_types::{Acl, NodeKind, TenantState, path};
 
-use super::{REVOCATION, RecordData};
+use super::{REVOCATION, RecordData, revocation_name};
 use crate::apply::Context;
 use crate::{Tree, reserved};
 
@@ -102,7 +101,7 @@ impl Tree {
         let creations = self.slab[parent].creations();
         // The suffix of the next revocation will be the number of earlier creations. So the restored ones must have
         // lower suffixes.
-        let numbered = entry.is_revocation().then(|| format!("{parent_path}/{REVOCATION}{creations:010}"));
+        let numbered = entry.is_revocation().then(|| path::join(parent_path, &revocation_name(creations)));
         let path = numbered.as_deref().unwrap_or(&entry.path);
         self.create(context, path, entry.data.as_ref(), &entry.acl, entry.kind, creations + 1);
     }

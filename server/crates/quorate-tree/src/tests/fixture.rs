@@ -95,7 +95,19 @@ impl TestEnsemble {
     /// Carries out the next step of deleting tenants. Returns whether there was one.
     pub(crate) fn clean_up(&mut self) -> bool {
         self.wait_for(&Update::CloseSession);
-        match self.pending.prepare_tenant_cleanup(&self.leader, self.last.next(), self.wall_ms) {
+        let step = self.pending.prepare_tenant_cleanup(&self.leader, self.last.next(), self.wall_ms);
+        self.carry_out(step)
+    }
+
+    /// Carries out the next step of extending revocations. Returns whether there was one.
+    pub(crate) fn extend_revocations(&mut self, restorer: crate::Restorer) -> bool {
+        self.wait_for(&Update::CloseSession);
+        let step = self.pending.prepare_extension(&self.leader, self.last.next(), self.wall_ms, restorer);
+        self.carry_out(step)
+    }
+
+    fn carry_out(&mut self, step: Option<Prepared>) -> bool {
+        match step {
             None => false,
             Some(prepared @ Prepared::Txn(_)) => {
                 self.propose(&prepared);

@@ -37,6 +37,12 @@ fn code(response: &Response) -> Option<Code> {
     response.as_ref().err().map(quorate_types::Error::code)
 }
 
+pub(super) struct WholeBackup {
+    bytes: Vec<u8>,
+    digest: u128,
+    zxid: Zxid,
+}
+
 impl TestEnsemble {
     /// Runs a step of a restore without a session and request id.
     fn step(&mut self, step: Restore) -> Response {
@@ -52,6 +58,16 @@ impl TestEnsemble {
             Ok(Reply::RestoreStep { zxid }) => zxid,
             other => panic!("{other:?}"),
         }
+    }
+
+    pub(super) fn backup(&mut self) -> WholeBackup {
+        WholeBackup { bytes: snapshot(&mut self.leader), digest: self.leader.digest(), zxid: self.leader.applied() }
+    }
+
+    pub(super) fn restore_whole(&mut self, backup: &WholeBackup) {
+        let id = self.begin(backup.zxid);
+        self.send(id, &backup.bytes, 5_000).unwrap();
+        self.step(Restore::Finish { id, digest: backup.digest }).unwrap();
     }
 
     /// Sends chunks until one is rejected.

@@ -1,0 +1,137 @@
+//! `Revocations`: the revoked tokens of one tenant, or those that are revoked everywhere.
+//!
+//! **The problem.** A revocation is a TTL znode that lasts 8 days, and so outlasts every token of up to 7. A *long-lived*
+//! token is valid for up to a year. A leader that accepts such tokens therefore *extends* each revocation: it replaces
+//! the znode by one that lasts a year. But an earlier release extends nothing. After a rollback it can record a
+//! revocation, and forget it 8 days later.
+//!
+//! **The mechanism** is gap detection by sequence numbers. Revocations are sequential znodes, and a [`Checkpoint`]
+//! beside them says up to which number they were extended. A missing number after that is a forgotten revocation.
+//!
+//! **The rule.** After a gap, long-lived tokens that are older than 7 days are refused. A forgotten revocation is at
+//! least 8 days old, so it cannot concern a newer token.
+//!
+//! **An example.** The checkpoint is at 5. During a rollback, revocation 5 is created. If the upgrade comes 3 days later,
+//! the leader extends it, and all other tokens stay valid. After 9 days, the parent has had 6 children, but number 5 is
+//! gone. The leader then notes in the checkpoint that the tokens of before day 2 are refused.
+
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use super::record::Checkpoint;
+
+const DAY_S: u64 = 24 * 60 * 60;
+
+/// The longest lifetime of a token that is not long-lived, in seconds.
+pub const SHORT_LIFETIME_S_MAX: u64 = 7 * DAY_S;
+
+/// The longest lifetime of any token, in seconds: a leap year.
+pub const LIFETIME_S_MAX: u64 = 366 * DAY_S;
+
+/// Time after which all tokens have expired, except long-lived ones. It includes a day for wrong clocks.
+pub(crate) const TOKENS_EXPIRE_MS: u64 = (SHORT_LIFETIME_S_MAX + DAY_S) * 1_000;
+
+/// Time after which long-lived tokens have expired, too.
+pub(crate) const EXTENDED_TTL_MS: u64 = (LIFETIME_S_MAX + DAY_S) * 1_000;
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Revocations {
+    /// The revocations of each subject, sorted. A revocation is a time in seconds since the Unix epoch: tokens that
+    /// were issued until then are refused. The empty subject stands for all subjects.
+    by_subject: BTreeMap<String, Vec<u64>>,
+    by_number: BTreeMap<u64, Kind>,
+    pub(super) checkpoint: Option<Checkpoint>,
+    /// A restore has numbered the znodes anew, and has thereby closed any gap.
+    pub(super) is_restored: bool,
+    /// The number of children that their parent has ever had, which is also the number of the next one.
+    pub(super) creations: u64,
+    /// Without a checkpoint, long-lived tokens from before this second are refused: they are older than their tenant.
+    pub(super) created_s: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    /// Of one subject, for 8 days.
+    OfSubject,
+    /// Of all subjects, for 8 days. Its txn has deleted the earlier znodes, which it includes.
+    OfAll,
+    Extended,
+}
+
+impl Revocations {
+    pub(super) fn is_empty(&self) -> bool {
+        self.by_subject.is_empty()
+    }
+
+    pub(super) fn include(&self, subject: &str, issued_s: u64) -> bool {
+        let until_s = |subject: &str| self.by_subject.get(subject).and_then(|seconds| seconds.last().copied());
+        until_s("").max(until_s(subject)).is_some_and(|until_s| issued_s <= until_s)
+    }
+
+    pub(super) fn add(&mut self, number: u64, kind: Kind, subject: &str, until_s: u64) {
+        self.by_number.insert(number, kind);
+        let seconds = self.by_subject.entry(String::from(subject)).or_default();
+        let at = seconds.partition_point(|second| *second <= until_s);
+        seconds.insert(at, until_s);
+    }
+
+    pub(super) fn remove(&mut self, number: u64, subject: &str, until_s: u64) {
+        self.by_number.remove(&number);
+        let Some(seconds) = self.by_subject.get_mut(subject) else { return };
+        if let Ok(at) = seconds.binary_search(&until_s) {
+            seconds.remove(at);
+        }
+        if seconds.is_empty() {
+            self.by_subject.remove(subject);
+        }
+    }
+
+    /// The checkpoint, which after a restore is the first child, and covers no revocation.
+    pub(crate) fn current_checkpoint(&self) -> Option<Checkpoint> {
+        let renumbered = |checkpoint| Checkpoint { number: 0, extended_below: 0, ..checkpoint };
+        if self.is_restored { self.checkpoint.map(renumbered) } else { self.checkpoint }
+    }
+
+    fn extended_below(&self) -> u64 {
+        self.current_checkpoint().map_or(0, |checkpoint| checkpoint.extended_below)
+    }
+
+    /// Whether the checkpoint covers all revocations that there have been.
+    pub(crate) fn are_extended(&self) -> bool {
+        self.checkpoint.is_some() && self.extended_below() == self.creations
+    }
+
+    /// The numbers of the revocations that last only 8 days, in order.
+    pub(crate) fn unextended(&self) -> impl Iterator<Item = u64> {
+        let later = self.by_number.range(self.extended_below()..);
+        later.filter(|(_, kind)| **kind != Kind::Extended).map(|(number, _)| *number)
+    }
+
+    fn has_gap(&self) -> bool {
+        let mut first = self.extended_below();
+        if let Some((number, _)) = self.by_number.range(first..).rfind(|(_, kind)| **kind == Kind::OfAll) {
+            first = *number;
+        }
+        let has_later_checkpoint = self.current_checkpoint().is_some_and(|checkpoint| checkpoint.number >= first);
+        let present = self.by_number.range(first..).count() as u64 + u64::from(has_later_checkpoint);
+        first + present < self.creations
+    }
+
+    /// The first second whose long-lived tokens are accepted.
+    pub(crate) fn valid_from_s(&self, now_s: u64) -> u64 {
+        let recorded_s = self.checkpoint.map_or(self.created_s, |checkpoint| checkpoint.valid_from_s);
+        if self.has_gap() { recorded_s.max(unaffected_from_s(now_s)) } else { recorded_s }
+    }
+
+    /// As [`Revocations::valid_from_s`], if an earlier release may have made the last restore.
+    pub(crate) fn valid_from_s_after_any_restore(&self, now_s: u64) -> u64 {
+        let valid_from_s = self.valid_from_s(now_s);
+        if self.is_restored { valid_from_s.max(unaffected_from_s(now_s)) } else { valid_from_s }
+    }
+}
+
+/// The first second whose tokens no forgotten revocation can concern.
+fn unaffected_from_s(now_s: u64) -> u64 {
+    now_s.saturating_sub(SHORT_LIFETIME_S_MAX)
+}
