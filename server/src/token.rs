@@ -122,7 +122,7 @@ pub(crate) struct Mint {
     #[arg(long, value_name = "AUDIENCE")]
     audience: Option<String>,
 
-    /// Time for which the token is valid: 15m, 1h, 7d
+    /// Time for which the token is valid: 15m, 1h, 7d, 365d
     #[arg(long, value_name = "TIME", default_value = "1h", value_parser = auth::parse_duration)]
     ttl: Duration,
 

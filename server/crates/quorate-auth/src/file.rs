@@ -27,7 +27,10 @@ pub(super) const AUDIENCE: &str = "quorate";
 pub(super) const DEFAULT_LIFETIME_MAX: Duration = Duration::from_secs(24 * 3_600);
 
 /// Highest value of `lifetime_max`.
-pub(super) const LIFETIME_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
+pub(super) const LIFETIME_MAX: Duration = Duration::from_secs(quorate_tree::LIFETIME_S_MAX);
+
+/// A token with a longer lifetime is *long-lived*.
+pub(super) const SHORT_LIFETIME_MAX: Duration = Duration::from_secs(quorate_tree::SHORT_LIFETIME_S_MAX);
 
 const TOP_LEVEL_SETTINGS: &[&str] = &["anonymous", "sasl_users", "issuer", "grant"];
 
@@ -298,7 +301,7 @@ impl RawIssuer {
         let lifetime_max = self.lifetime_max.as_deref().map_or(Ok(DEFAULT_LIFETIME_MAX), parse_duration);
         let lifetime_max = lifetime_max.map_err(|reason| in_issuer(format!("lifetime_max: {reason}")))?;
         if lifetime_max > LIFETIME_MAX {
-            return Err(in_issuer("lifetime_max: the maximum is 7d".to_owned()));
+            return Err(in_issuer("lifetime_max: the maximum is 366d".to_owned()));
         }
         let roles = self.roles;
         Ok(IssuerSettings {

@@ -1,12 +1,16 @@
-//! `AuthFileInfo`: a metric by which alerts find servers with different auth files.
+//! `AuthFileInfo`: the metrics by which alerts find servers with different auth files or keys, and expiring tokens.
 
 use std::fmt;
+use std::time::UNIX_EPOCH;
 
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
+use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::metrics::info::Info;
+use serde_json::{Value, json};
 
-use super::Authenticator;
+use super::{Authenticator, IssuerKeys};
+use crate::tokens::verified_tokens::Fingerprint;
 
 /// Value of the label for a server without an auth file.
 const NONE: &str = "none";
@@ -23,6 +27,21 @@ impl Collector for AuthFileInfo {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let info = Info::new([("hash", self.0.file_hash().unwrap_or_else(|| NONE.to_owned()))]);
         let help = "Start of the SHA-256 of the auth file in use, or `none`";
-        info.encode(encoder.encode_descriptor("auth_file", help, None, info.metric_type())?)
+        info.encode(encoder.encode_descriptor("auth_file", help, None, info.metric_type())?)?;
+
+        let info = Info::new([("hash", hash_of(self.0.issuer_keys()))]);
+        let help = "Identifies the issuers of tokens, and those of their keys that are in files";
+        info.encode(encoder.encode_descriptor("token_keys", help, None, info.metric_type())?)?;
+
+        let Some(first) = self.0.tokens_in_use().into_iter().next() else { return Ok(()) };
+        let expiry = ConstGauge::new(first.expires.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs());
+        let help = "Earliest expiry of the long-lived tokens in use, in seconds since the Unix epoch";
+        expiry.encode(encoder.encode_descriptor("token_expiry_timestamp_seconds", help, None, expiry.metric_type())?)
     }
+}
+
+/// Servers of different releases have to compute the same hash.
+fn hash_of(issuers: Vec<IssuerKeys>) -> String {
+    let fields = issuers.into_iter().map(|IssuerKeys { name, issuer, keys }| json!([name, issuer, keys]));
+    Fingerprint::of(&fields.collect::<Value>().to_string()).short()
 }

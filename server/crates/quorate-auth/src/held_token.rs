@@ -3,16 +3,19 @@
 use std::sync::Arc;
 
 use super::{Authenticator, TokenError, VerificationBudget, VerifiedToken};
+use crate::tokens::long_lived::{Hold, Usage};
 
 pub struct HeldToken {
     text: Box<str>,
     /// The result of the last verification.
     pub verified: Arc<VerifiedToken>,
+    _hold: Option<Hold>,
 }
 
 impl HeldToken {
     pub fn new(text: &str, verified: Arc<VerifiedToken>) -> HeldToken {
-        HeldToken { text: text.into(), verified }
+        let hold = verified.usage.as_ref().map(Usage::hold);
+        HeldToken { text: text.into(), verified, _hold: hold }
     }
 
     /// Verifies the token with the rules in use.

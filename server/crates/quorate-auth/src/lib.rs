@@ -70,6 +70,7 @@ pub use self::sasl::sasl_users::SaslUsers;
 pub(crate) use self::secret::is_same_secret;
 use self::tenant::IgnoredTenants;
 use self::tokens::issuer::Refusal;
+pub use self::tokens::long_lived::{LongLivedToken, Usage};
 pub use self::tokens::mint::{KeyFiles, TokenContent, TokenRequest, generate_key, inspect, mint};
 pub use self::tokens::provider::{ConsoleClient, Endpoints, Provider};
 
@@ -107,6 +108,19 @@ pub struct VerifiedToken {
     pub issued_s: u64,
     /// The claim `exp`. The token is accepted until [`LEEWAY`] later.
     pub expires: SystemTime,
+    /// `None` unless the token is long-lived: valid for more than 7 days.
+    pub usage: Option<Arc<Usage>>,
+}
+
+/// What servers have to agree on to accept the same tokens of an issuer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct IssuerKeys {
+    /// In the auth file.
+    pub name: String,
+    /// The claim `iss`.
+    pub issuer: String,
+    /// The thumbprints of the keys, sorted. `None` for keys at a URL, which each server fetches at other times.
+    pub keys: Option<Vec<String>>,
 }
 
 impl VerifiedToken {
@@ -259,6 +273,23 @@ impl Authenticator {
     /// Returns the names of the issuers, as they appear in identities.
     pub fn issuers(&self) -> Vec<String> {
         self.rules().map(|rules| rules.issuer_names()).unwrap_or_default()
+    }
+
+    /// Returns the issuers with their keys, ordered by name.
+    pub fn issuer_keys(&self) -> Vec<IssuerKeys> {
+        self.rules().map(|rules| rules.issuer_keys()).unwrap_or_default()
+    }
+
+    /// Whether an issuer may sign tokens for more than 7 days.
+    #[must_use]
+    pub fn allows_long_lived_tokens(&self) -> bool {
+        self.rules().is_some_and(|rules| rules.allows_long_lived_tokens())
+    }
+
+    /// Returns the long-lived tokens that callers use, the earliest expiry first.
+    pub fn tokens_in_use(&self) -> Vec<LongLivedToken> {
+        let in_use = |rules: Arc<Rules>| rules.long_lived.in_use(SystemTime::now(), tokens::claims::now());
+        self.rules().map(in_use).unwrap_or_default()
     }
 
     /// Identifies the content of the auth file in use; `None` without one.

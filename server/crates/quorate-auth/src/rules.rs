@@ -2,21 +2,23 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::time::{Duration, UNIX_EPOCH};
 
 use quorate_net::tls::FileStatus;
 use quorate_net::tls::rotating::FileList;
 use quorate_types::{Caller, Identity, Scopes, TenantName};
 use tokio::task::JoinSet;
 
-use super::file::{AuthFile, IssuerSettings};
+use super::file::{AuthFile, IssuerSettings, SHORT_LIFETIME_MAX};
 use super::grants::Grants;
 use super::named_file::{Faults, NamedFile};
 use super::rule_changes::RuleChanges;
 use super::tenant::{IgnoredTenants, TENANT_SCOPES};
-use super::{AuthFileError, Provider, Rights, SaslUsers, TokenError, VerificationBudget, VerifiedToken};
+use super::{AuthFileError, IssuerKeys, Provider, Rights, SaslUsers, TokenError, VerificationBudget, VerifiedToken};
 use crate::tokens::claim_reports::ClaimReports;
 use crate::tokens::claims;
 use crate::tokens::issuer::{Issuer, Keys, Refusal};
+use crate::tokens::long_lived::{LongLivedToken, LongLivedTokens};
 use crate::tokens::token::{UnverifiedToken, quote};
 use crate::tokens::verified_tokens::{Entry, Fingerprint, VerifiedTokens};
 
@@ -31,6 +33,7 @@ pub(super) struct Rules {
     issuers: Vec<Issuer>,
     grants: Grants,
     verified: VerifiedTokens,
+    pub(super) long_lived: Arc<LongLivedTokens>,
     reports: ClaimReports,
 }
 
@@ -70,7 +73,8 @@ impl Rules {
             ));
         }
         let verified = previous.map(|rules| VerifiedTokens::successor_of(&rules.verified)).unwrap_or_default();
-        Ok(Rules { hash, anonymous, sasl_users, warnings, issuers, grants, verified, reports })
+        let long_lived = previous.map(|rules| Arc::clone(&rules.long_lived)).unwrap_or_default();
+        Ok(Rules { hash, anonymous, sasl_users, warnings, issuers, grants, verified, long_lived, reports })
     }
 
     /// Whether a caller can be in this tenant.
@@ -89,6 +93,14 @@ impl Rules {
 
     pub(super) fn issuer_names(&self) -> Vec<String> {
         self.issuers.iter().map(|issuer| issuer.settings().name.clone()).collect()
+    }
+
+    pub(super) fn issuer_keys(&self) -> Vec<IssuerKeys> {
+        self.issuers.iter().map(Issuer::describe_keys).collect()
+    }
+
+    pub(super) fn allows_long_lived_tokens(&self) -> bool {
+        self.issuers.iter().any(|issuer| issuer.settings().lifetime_max > SHORT_LIFETIME_MAX)
     }
 
     pub(super) fn sasl_users(&self) -> Option<Arc<SaslUsers>> {
@@ -226,6 +238,14 @@ impl Rules {
         }
         if scopes.contains(Scopes::SUPER) {
             token.identities.extend(Caller::server().identities);
+        }
+        if token.expires > UNIX_EPOCH + Duration::from_secs(token.issued_s) + SHORT_LIFETIME_MAX {
+            let tenant = match &token.rights.tenants[..] {
+                [only] => Some(only.clone()),
+                _ => None,
+            };
+            let described = LongLivedToken { subject: token.subject().to_owned(), tenant, expires: token.expires };
+            token.usage = Some(self.long_lived.usage_of(described));
         }
         Ok(Entry { token: Arc::new(token), issuer, keys })
     }

@@ -10,6 +10,7 @@ use quorate_tree::Tenants;
 use quorate_types::{Scopes, TenantName, TenantState};
 
 use super::{Rights, TokenError, VerifiedToken};
+use crate::tokens::claims;
 
 /// The scopes that a caller can have in a tenant. The others concern all tenants.
 pub(super) const TENANT_SCOPES: Scopes = Scopes::ZNODES.union(Scopes::TENANT_ADMIN);
@@ -69,6 +70,7 @@ impl VerifiedToken {
             replaced_subject: self.replaced_subject.clone(),
             rights,
             ignored_tenants: IgnoredTenants::default(),
+            usage: self.usage.clone(),
             ..*self
         }
     }
@@ -160,11 +162,24 @@ pub fn check(
     {
         return Err(TokenError::TenantIgnored(name.clone(), token.issuer().to_owned()));
     }
-    let revoked = registry.zip(token).filter(|(registry, token)| {
-        // Revoking the tokens of a tenant does not affect the super user, whose token names no tenant.
-        let tenant = tenant.filter(|_| !token.rights.tenants.is_empty());
-        let mut subjects = std::iter::once(token.subject()).chain(token.replaced_subject.as_deref());
-        subjects.any(|subject| registry.is_revoked(tenant, subject, token.issued_s))
-    });
-    revoked.map_or(Ok(()), |(_, token)| Err(TokenError::Revoked(token.subject().to_owned())))
+    token.map_or(Ok(()), |token| admit(registry, tenant, token))
+}
+
+/// Checks that a token is not revoked, and records its use.
+fn admit(registry: Option<&Tenants>, tenant: Option<&TenantName>, token: &VerifiedToken) -> Result<(), TokenError> {
+    // Revoking the tokens of a tenant does not affect the super user, whose token names no tenant.
+    let tenant = if token.rights.tenants.is_empty() { None } else { tenant };
+    let mut subjects = std::iter::once(token.subject()).chain(token.replaced_subject.as_deref());
+    if registry.is_some_and(|registry| subjects.any(|subject| registry.is_revoked(tenant, subject, token.issued_s))) {
+        return Err(TokenError::Revoked(token.subject().to_owned()));
+    }
+    let Some(usage) = &token.usage else { return Ok(()) };
+    let now_s = claims::now();
+    if registry.is_some_and(|registry| registry.is_too_old(tenant, token.issued_s, now_s)) {
+        let reason = "it is valid for more than 7 days, and is older than its tenant, or than a revocation that the \
+                      servers may have forgotten: get a new one";
+        return Err(TokenError::Invalid(reason.to_owned()));
+    }
+    usage.record_admission(now_s);
+    Ok(())
 }

@@ -21,6 +21,7 @@ pub(crate) mod key_client;
 pub(crate) mod key_server_tls;
 pub(crate) mod key_set;
 pub(crate) mod key_url;
+pub(crate) mod long_lived;
 pub(crate) mod mint;
 pub(crate) mod provider;
 pub(crate) mod proxies;

@@ -40,7 +40,7 @@ fn mint_says_what_servers_refuse() {
         assert!(warning.contains(needed.unwrap_or_default()), "{options}: {warning}");
     }
     for (options, reason) in [
-        ("--ttl 8d", "7d"),
+        ("--ttl 367d", "366d"),
         ("--ttl 7d --auth auth.toml", "the maximum is 86400 s"),
         ("--tenant shop --auth plain.toml", "`tenant_claim = \"/tenant\"`"),
         ("--issuer other --auth auth.toml", "not in the auth file"),

@@ -25,7 +25,7 @@ fn errors_say_what_to_correct() {
         (issuer("tenant_required = false"), "set tenant_claim"),
         (issuer("audience = []"), "audience"),
         (issuer("roles_claim = \"roles\""), "JSON pointer"),
-        (issuer("lifetime_max = \"8d\""), "the maximum is 7d"),
+        (issuer("lifetime_max = \"367d\""), "the maximum is 366d"),
         (issuer("lifetime_max = \"1 week\""), "write 90s"),
         (issuer("keys_ca = \"ca.pem\""), "only for keys at a URL"),
         (issuer("[issuer.other]\nissuer = \"local\"\nkeys = \"local.pub\""), "issuer.local has the same issuer"),

@@ -61,7 +61,7 @@ fn tokens_that_no_server_accepts_are_not_minted() {
         (TokenRequest { roles: names(&["a\n"]), ..request() }, "control character"),
         (TokenRequest { tenant: Some("Shop".to_owned()), ..request() }, "name of a tenant"),
         (TokenRequest { roles: names(&["a"; 257]), ..request() }, "257 roles"),
-        (TokenRequest { lifetime: Duration::from_secs(8 * 86_400), ..request() }, "7d"),
+        (TokenRequest { lifetime: Duration::from_secs(367 * 86_400), ..request() }, "366d"),
     ] {
         let error = mint(&files.private, &request).unwrap_err();
         assert!(error.contains(part), "{error}");

@@ -18,7 +18,7 @@ use super::verified_tokens::Fingerprint;
 use crate::file::{IssuerSettings, KeySource};
 use crate::named_file::{Faults, NamedFile};
 use crate::tenant::{IgnoredTenants, TENANT_SCOPES};
-use crate::{AuthFileError, LEEWAY, Provider, Rights, TokenError, VerifiedToken};
+use crate::{AuthFileError, IssuerKeys, LEEWAY, Provider, Rights, TokenError, VerifiedToken};
 
 pub(crate) struct Issuer {
     settings: IssuerSettings,
@@ -137,6 +137,14 @@ impl Issuer {
         }
     }
 
+    pub(crate) fn describe_keys(&self) -> IssuerKeys {
+        let keys = match &self.keys {
+            Keys::File(keys) => Some(keys.current().thumbprints()),
+            Keys::Remote(_) => None,
+        };
+        IssuerKeys { name: self.settings.name.clone(), issuer: self.settings.issuer.clone(), keys }
+    }
+
     /// Verifies a token of this issuer. Also returns the keys on which the result depends.
     pub(crate) fn verify(
         &self,
@@ -227,6 +235,7 @@ impl Issuer {
             ignored_tenants: IgnoredTenants::default(),
             issued_s: issued,
             expires: UNIX_EPOCH + Duration::from_secs(expires),
+            usage: None,
         })
     }
 

@@ -1,5 +1,6 @@
 //! `KeySet`: the public keys of an issuer, from PEM or from a JSON Web Key Set.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use jsonwebtoken::Algorithm;
@@ -103,6 +104,12 @@ impl KeySet {
             (Some(_), _) => Err(MissingKey::UnknownId),
             (None, keys) => Err(MissingKey::Ambiguous(keys.len())),
         }
+    }
+
+    /// Identifies the keys, whatever their order and their format.
+    pub(crate) fn thumbprints(&self) -> Vec<String> {
+        let thumbprints: BTreeSet<String> = self.0.iter().map(PublicKey::thumbprint).collect();
+        thumbprints.into_iter().collect()
     }
 
     /// Returns the ids of keys that `newer` lacks.

@@ -22,7 +22,7 @@ use super::claims::{TENANT_CLAIM, check_name, now};
 use super::crypto;
 use super::public_key::PublicKey;
 use super::token::{BYTES_MAX, UnverifiedToken};
-use crate::file::{AUDIENCE, DEFAULT_LIFETIME_MAX, LIFETIME_MAX, parse_scopes};
+use crate::file::{AUDIENCE, DEFAULT_LIFETIME_MAX, LIFETIME_MAX, SHORT_LIFETIME_MAX, parse_scopes};
 
 /// DER before the 32 bytes of an Ed25519 private key (RFC 8410, section 7).
 const PRIVATE_KEY_PREFIX: [u8; 16] = [0x30, 0x2e, 2, 1, 0, 0x30, 5, 6, 3, 0x2b, 0x65, 0x70, 4, 0x22, 4, 0x20];
@@ -61,7 +61,11 @@ impl TokenRequest {
     #[must_use]
     pub fn needed_settings(&self) -> Option<String> {
         let hours = self.lifetime.as_secs().div_ceil(3_600);
-        let lifetime = (self.lifetime > DEFAULT_LIFETIME_MAX).then(|| format!("`lifetime_max = \"{hours}h\"`"));
+        let needed = match self.lifetime > SHORT_LIFETIME_MAX {
+            true => format!("{}d", hours.div_ceil(24)),
+            false => format!("{hours}h"),
+        };
+        let lifetime = (self.lifetime > DEFAULT_LIFETIME_MAX).then(|| format!("`lifetime_max = \"{needed}\"`"));
         let tenant = self.tenant.as_ref().map(|_| format!("`tenant_claim = \"{TENANT_CLAIM}\"`"));
         let settings: Vec<String> = lifetime.into_iter().chain(tenant).collect();
         (!settings.is_empty()).then(|| settings.join(" and "))
@@ -133,7 +137,7 @@ pub fn mint(key: &Path, request: &TokenRequest) -> Result<String, String> {
         return Err(format!("the token has {} roles; the maximum is {ROLES_MAX}", roles.len()));
     }
     if *lifetime > LIFETIME_MAX {
-        return Err("servers accept no token that is valid for more than 7d".to_owned());
+        return Err("servers accept no token that is valid for more than 366d".to_owned());
     }
     parse_scopes("scope", scopes)?;
     if let Some(tenant) = tenant {

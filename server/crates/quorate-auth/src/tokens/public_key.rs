@@ -122,6 +122,10 @@ impl PublicKey {
         self.ids().any(|own| own == id)
     }
 
+    pub(crate) fn thumbprint(&self) -> String {
+        self.material.thumbprint()
+    }
+
     pub(crate) fn ids(&self) -> impl Iterator<Item = &str> {
         std::iter::once(self.id.as_str()).chain(self.der_id.as_deref())
     }

@@ -119,6 +119,7 @@ mod tests {
             ignored_tenants: IgnoredTenants::default(),
             issued_s: 0,
             expires: SystemTime::now(),
+            usage: None,
         };
         let entry = Entry { token: Arc::new(token), issuer: 0, keys };
         let tokens = VerifiedTokens::default();

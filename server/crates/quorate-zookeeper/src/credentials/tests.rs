@@ -21,6 +21,7 @@ fn token(identities: &[&str], scopes: Scopes, expires: SystemTime) -> HeldToken 
     });
     let identities = identities.collect();
     let verified = VerifiedToken {
+        usage: None,
         identities,
         replaced_subject: None,
         rights: Rights::new(scopes, Vec::new()),
