@@ -355,6 +355,27 @@ tests:
         exp_samples:
           - { labels: '{alertname="QuorateClockWrong", instance="b"}', value: 1 }
 
+  # The keys are rotated within 10 minutes. Later, b keeps an old key, its file lacks a voter, a token of its clients
+  # comes near its end, and a meets a second ensemble.
+  - interval: 5m
+    input_series:
+      - { series: 'quorate_token_keys_info{job="quorate", instance="a", hash="new"}', values: "1x30" }
+      - { series: 'quorate_token_keys_info{job="quorate", instance="b", hash="old"}', values: "1 1 stale _ 1x26" }
+      - { series: 'quorate_token_keys_info{job="quorate", instance="b", hash="new"}', values: "_ _ 1 1 stale" }
+      - { series: 'quorate_unlisted_voters{job="quorate", instance="b"}', values: "1x30" }
+      - { series: 'quorate_token_expiry_timestamp_seconds{job="quorate", instance="b"}', values: "1213200x30" }
+      - { series: 'quorate_foreign_outsiders{job="quorate", instance="a"}', values: "0x10 2x19" }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 70m
+        exp_samples:
+          - { labels: '{alertname="QuorateTokenKeysDiffer"}', value: 1 }
+          - { labels: '{alertname="QuorateTokenExpires"}', value: 1 }
+          - { labels: '{alertname="QuorateTwoEnsembles"}', value: 1 }
+          - { labels: '{alertname="QuorateVotersUnlisted", instance="b"}', value: 1 }
+
   # Server a repairs itself, while b differs from it for a moment. Then the state of c stays damaged, that of d stays
   # different, and two servers see a stray disk.
   - interval: 1m

@@ -120,6 +120,25 @@ groups:
             others, which load it without a restart. If a server keeps its old file, `quorate serve --check` says why.
           runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/auth-file.md
 
+      - alert: QuorateTokenKeysDiffer
+        expr: count by (job) (count by (job, hash) (quorate_token_keys_info)) > 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "the servers of {{ $labels.job }} accept the tokens of different keys, so a removed key may still work"
+          action: >-
+            `quorate status` names the servers and their keys. Give all of them the same auth file, and the same files
+            with keys.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/tokens.md#replacing-a-key
+
+      - alert: QuorateTokenExpires
+        expr: min by (job) (quorate_token_expiry_timestamp_seconds) - time() < 14 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: "a token that a client of {{ $labels.job }} uses expires in {{ $value | humanizeDuration }}"
+          action: "`quorate status` names its subject. Sign a new token, and replace the client's token file."
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/tokens.md#long-lived-tokens
+
       - alert: QuorateFileUnusable
         expr: quorate_unusable_files > 0
         for: 2m
@@ -152,6 +171,23 @@ groups:
             `quorate status` names the server, which does not count. Start it with its right disk, or with a new data
             directory, and keep the old one.
           runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/wrong-data.md#a-disk-of-another-ensemble
+
+      - alert: QuorateTwoEnsembles
+        expr: max by (job) (quorate_foreign_outsiders) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "the servers of {{ $labels.job }} form two ensembles with one name, and clients may write to both"
+          action: "`quorate status` names the servers of the other one. Stop the ensemble whose data you do not want."
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/wrong-data.md#two-ensembles
+
+      - alert: QuorateVotersUnlisted
+        expr: quorate_unlisted_voters > 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "the settings of {{ $labels.instance }} lack voters, so lost disks can split the ensemble"
+          action: "`quorate status` names the voters. List all servers in `member`. A changed file needs no restart."
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/membership.md#keep-the-files-current
 
       - record: job:quorate_backup_timestamp_seconds:max
         # Only the server that was asked knows of a backup, and only until it restarts. So this rule carries its own

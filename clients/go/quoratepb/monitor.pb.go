@@ -377,6 +377,16 @@ type ServerFigures struct {
 	FilesUnrepaired *bool `protobuf:"varint,25,opt,name=files_unrepaired,json=filesUnrepaired,proto3,oneof" json:"files_unrepaired,omitempty"`
 	// The newest txn whose copy in memory was found damaged, so that the server has sent it from its log.
 	DamagedTxnZxid *uint64 `protobuf:"varint,26,opt,name=damaged_txn_zxid,json=damagedTxnZxid,proto3,oneof" json:"damaged_txn_zxid,omitempty"`
+	// The servers that try to connect to this server while it has no data, and that are missing in its settings.
+	UnknownPeerIds []uint32 `protobuf:"varint,27,rep,packed,name=unknown_peer_ids,json=unknownPeerIds,proto3" json:"unknown_peer_ids,omitempty"`
+	// The servers that try to connect with data from another founding, and that are no members.
+	ForeignOutsiderIds []uint32 `protobuf:"varint,28,rep,packed,name=foreign_outsider_ids,json=foreignOutsiderIds,proto3" json:"foreign_outsider_ids,omitempty"`
+	// The voters that are missing in the server's settings, if it would need them after the loss of its disk.
+	UnlistedVoterIds []uint32 `protobuf:"varint,29,rep,packed,name=unlisted_voter_ids,json=unlistedVoterIds,proto3" json:"unlisted_voter_ids,omitempty"`
+	// Whose tokens the server accepts. Absent in earlier releases.
+	TokenIssuers *TokenIssuers `protobuf:"bytes,30,opt,name=token_issuers,json=tokenIssuers,proto3" json:"token_issuers,omitempty"`
+	// The long-lived tokens in use at this server that expire within two weeks, the earliest first; at most 20.
+	ExpiringTokens []*ExpiringToken `protobuf:"bytes,31,rep,name=expiring_tokens,json=expiringTokens,proto3" json:"expiring_tokens,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -593,6 +603,233 @@ func (x *ServerFigures) GetDamagedTxnZxid() uint64 {
 	return 0
 }
 
+func (x *ServerFigures) GetUnknownPeerIds() []uint32 {
+	if x != nil {
+		return x.UnknownPeerIds
+	}
+	return nil
+}
+
+func (x *ServerFigures) GetForeignOutsiderIds() []uint32 {
+	if x != nil {
+		return x.ForeignOutsiderIds
+	}
+	return nil
+}
+
+func (x *ServerFigures) GetUnlistedVoterIds() []uint32 {
+	if x != nil {
+		return x.UnlistedVoterIds
+	}
+	return nil
+}
+
+func (x *ServerFigures) GetTokenIssuers() *TokenIssuers {
+	if x != nil {
+		return x.TokenIssuers
+	}
+	return nil
+}
+
+func (x *ServerFigures) GetExpiringTokens() []*ExpiringToken {
+	if x != nil {
+		return x.ExpiringTokens
+	}
+	return nil
+}
+
+// The issuers in a server's auth file, with their keys.
+type TokenIssuers struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Ordered by name. Empty without an auth file.
+	Issuers []*TokenIssuer `protobuf:"bytes,1,rep,name=issuers,proto3" json:"issuers,omitempty"`
+	// Time since they last changed, or since the start of the server.
+	UnchangedMs   uint64 `protobuf:"varint,2,opt,name=unchanged_ms,json=unchangedMs,proto3" json:"unchanged_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TokenIssuers) Reset() {
+	*x = TokenIssuers{}
+	mi := &file_quorate_v1_monitor_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TokenIssuers) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TokenIssuers) ProtoMessage() {}
+
+func (x *TokenIssuers) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_monitor_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TokenIssuers.ProtoReflect.Descriptor instead.
+func (*TokenIssuers) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *TokenIssuers) GetIssuers() []*TokenIssuer {
+	if x != nil {
+		return x.Issuers
+	}
+	return nil
+}
+
+func (x *TokenIssuers) GetUnchangedMs() uint64 {
+	if x != nil {
+		return x.UnchangedMs
+	}
+	return 0
+}
+
+// An issuer of tokens.
+type TokenIssuer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its name in the auth file.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The claim `iss` of its tokens.
+	Issuer string `protobuf:"bytes,2,opt,name=issuer,proto3" json:"issuer,omitempty"`
+	// The server fetches the keys from a URL, and does not report them.
+	HasRemoteKeys bool `protobuf:"varint,3,opt,name=has_remote_keys,json=hasRemoteKeys,proto3" json:"has_remote_keys,omitempty"`
+	// The thumbprints of the public keys (RFC 7638), sorted.
+	Keys          []string `protobuf:"bytes,4,rep,name=keys,proto3" json:"keys,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TokenIssuer) Reset() {
+	*x = TokenIssuer{}
+	mi := &file_quorate_v1_monitor_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TokenIssuer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TokenIssuer) ProtoMessage() {}
+
+func (x *TokenIssuer) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_monitor_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TokenIssuer.ProtoReflect.Descriptor instead.
+func (*TokenIssuer) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *TokenIssuer) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *TokenIssuer) GetIssuer() string {
+	if x != nil {
+		return x.Issuer
+	}
+	return ""
+}
+
+func (x *TokenIssuer) GetHasRemoteKeys() bool {
+	if x != nil {
+		return x.HasRemoteKeys
+	}
+	return false
+}
+
+func (x *TokenIssuer) GetKeys() []string {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+// A token that is valid for more than 7 days.
+type ExpiringToken struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// ISSUER/SUBJECT.
+	Subject string `protobuf:"bytes,1,opt,name=subject,proto3" json:"subject,omitempty"`
+	// Empty unless the token is for exactly one tenant.
+	Tenant string `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	// In milliseconds since 1970.
+	ExpiresMs     uint64 `protobuf:"varint,3,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExpiringToken) Reset() {
+	*x = ExpiringToken{}
+	mi := &file_quorate_v1_monitor_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExpiringToken) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExpiringToken) ProtoMessage() {}
+
+func (x *ExpiringToken) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_monitor_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExpiringToken.ProtoReflect.Descriptor instead.
+func (*ExpiringToken) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ExpiringToken) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *ExpiringToken) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *ExpiringToken) GetExpiresMs() uint64 {
+	if x != nil {
+		return x.ExpiresMs
+	}
+	return 0
+}
+
 // Two members with different data, because an operator has run `quorate recover` for one of them.
 type Recovery struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -610,7 +847,7 @@ type Recovery struct {
 
 func (x *Recovery) Reset() {
 	*x = Recovery{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[5]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -622,7 +859,7 @@ func (x *Recovery) String() string {
 func (*Recovery) ProtoMessage() {}
 
 func (x *Recovery) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[5]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -635,7 +872,7 @@ func (x *Recovery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recovery.ProtoReflect.Descriptor instead.
 func (*Recovery) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{5}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Recovery) GetRecoveredId() uint32 {
@@ -681,7 +918,7 @@ type FailedJoins struct {
 
 func (x *FailedJoins) Reset() {
 	*x = FailedJoins{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[6]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -693,7 +930,7 @@ func (x *FailedJoins) String() string {
 func (*FailedJoins) ProtoMessage() {}
 
 func (x *FailedJoins) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[6]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -706,7 +943,7 @@ func (x *FailedJoins) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailedJoins.ProtoReflect.Descriptor instead.
 func (*FailedJoins) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{6}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *FailedJoins) GetLeaderId() uint32 {
@@ -751,7 +988,7 @@ type PoolFigures struct {
 
 func (x *PoolFigures) Reset() {
 	*x = PoolFigures{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[7]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -763,7 +1000,7 @@ func (x *PoolFigures) String() string {
 func (*PoolFigures) ProtoMessage() {}
 
 func (x *PoolFigures) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[7]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -776,7 +1013,7 @@ func (x *PoolFigures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolFigures.ProtoReflect.Descriptor instead.
 func (*PoolFigures) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{7}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PoolFigures) GetSizeBytes() uint64 {
@@ -836,7 +1073,7 @@ type PoolTenant struct {
 
 func (x *PoolTenant) Reset() {
 	*x = PoolTenant{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[8]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -848,7 +1085,7 @@ func (x *PoolTenant) String() string {
 func (*PoolTenant) ProtoMessage() {}
 
 func (x *PoolTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[8]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -861,7 +1098,7 @@ func (x *PoolTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolTenant.ProtoReflect.Descriptor instead.
 func (*PoolTenant) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{8}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PoolTenant) GetTenant() string {
@@ -900,7 +1137,7 @@ type PoolHolder struct {
 
 func (x *PoolHolder) Reset() {
 	*x = PoolHolder{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[9]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -912,7 +1149,7 @@ func (x *PoolHolder) String() string {
 func (*PoolHolder) ProtoMessage() {}
 
 func (x *PoolHolder) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[9]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -925,7 +1162,7 @@ func (x *PoolHolder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolHolder.ProtoReflect.Descriptor instead.
 func (*PoolHolder) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{9}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PoolHolder) GetAddress() string {
@@ -966,7 +1203,7 @@ type PoolClosing struct {
 
 func (x *PoolClosing) Reset() {
 	*x = PoolClosing{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[10]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -978,7 +1215,7 @@ func (x *PoolClosing) String() string {
 func (*PoolClosing) ProtoMessage() {}
 
 func (x *PoolClosing) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[10]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -991,7 +1228,7 @@ func (x *PoolClosing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolClosing.ProtoReflect.Descriptor instead.
 func (*PoolClosing) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{10}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PoolClosing) GetAddress() string {
@@ -1035,7 +1272,7 @@ type MemoryUse struct {
 
 func (x *MemoryUse) Reset() {
 	*x = MemoryUse{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[11]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1047,7 +1284,7 @@ func (x *MemoryUse) String() string {
 func (*MemoryUse) ProtoMessage() {}
 
 func (x *MemoryUse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[11]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1060,7 +1297,7 @@ func (x *MemoryUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemoryUse.ProtoReflect.Descriptor instead.
 func (*MemoryUse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{11}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *MemoryUse) GetName() string {
@@ -1110,7 +1347,7 @@ type ServerSample struct {
 
 func (x *ServerSample) Reset() {
 	*x = ServerSample{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[12]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1122,7 +1359,7 @@ func (x *ServerSample) String() string {
 func (*ServerSample) ProtoMessage() {}
 
 func (x *ServerSample) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[12]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1135,7 +1372,7 @@ func (x *ServerSample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerSample.ProtoReflect.Descriptor instead.
 func (*ServerSample) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{12}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ServerSample) GetTimeMs() uint64 {
@@ -1235,7 +1472,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[13]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1247,7 +1484,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[13]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1260,7 +1497,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{13}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Certificate) GetApi() string {
@@ -1288,7 +1525,7 @@ type GetLoadRequest struct {
 
 func (x *GetLoadRequest) Reset() {
 	*x = GetLoadRequest{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[14]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1300,7 +1537,7 @@ func (x *GetLoadRequest) String() string {
 func (*GetLoadRequest) ProtoMessage() {}
 
 func (x *GetLoadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[14]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1313,7 +1550,7 @@ func (x *GetLoadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLoadRequest.ProtoReflect.Descriptor instead.
 func (*GetLoadRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{14}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *GetLoadRequest) GetLimit() uint32 {
@@ -1348,7 +1585,7 @@ type GetLoadResponse struct {
 
 func (x *GetLoadResponse) Reset() {
 	*x = GetLoadResponse{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[15]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1360,7 +1597,7 @@ func (x *GetLoadResponse) String() string {
 func (*GetLoadResponse) ProtoMessage() {}
 
 func (x *GetLoadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[15]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1373,7 +1610,7 @@ func (x *GetLoadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLoadResponse.ProtoReflect.Descriptor instead.
 func (*GetLoadResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{15}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *GetLoadResponse) GetHeader() *ReplyHeader {
@@ -1447,7 +1684,7 @@ type Load struct {
 
 func (x *Load) Reset() {
 	*x = Load{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[16]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1459,7 +1696,7 @@ func (x *Load) String() string {
 func (*Load) ProtoMessage() {}
 
 func (x *Load) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[16]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1472,7 +1709,7 @@ func (x *Load) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Load.ProtoReflect.Descriptor instead.
 func (*Load) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{16}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Load) GetReadsPerSecond() float64 {
@@ -1509,7 +1746,7 @@ type Place struct {
 
 func (x *Place) Reset() {
 	*x = Place{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[17]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1521,7 +1758,7 @@ func (x *Place) String() string {
 func (*Place) ProtoMessage() {}
 
 func (x *Place) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[17]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1534,7 +1771,7 @@ func (x *Place) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Place.ProtoReflect.Descriptor instead.
 func (*Place) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{17}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Place) GetPath() string {
@@ -1568,7 +1805,7 @@ type PathLoad struct {
 
 func (x *PathLoad) Reset() {
 	*x = PathLoad{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[18]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1580,7 +1817,7 @@ func (x *PathLoad) String() string {
 func (*PathLoad) ProtoMessage() {}
 
 func (x *PathLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[18]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1593,7 +1830,7 @@ func (x *PathLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathLoad.ProtoReflect.Descriptor instead.
 func (*PathLoad) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{18}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *PathLoad) GetPlace() *Place {
@@ -1649,7 +1886,7 @@ type ClientLoad struct {
 
 func (x *ClientLoad) Reset() {
 	*x = ClientLoad{}
-	mi := &file_quorate_v1_monitor_proto_msgTypes[19]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1661,7 +1898,7 @@ func (x *ClientLoad) String() string {
 func (*ClientLoad) ProtoMessage() {}
 
 func (x *ClientLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_monitor_proto_msgTypes[19]
+	mi := &file_quorate_v1_monitor_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1674,7 +1911,7 @@ func (x *ClientLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientLoad.ProtoReflect.Descriptor instead.
 func (*ClientLoad) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{19}
+	return file_quorate_v1_monitor_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ClientLoad) GetServerId() uint32 {
@@ -1753,7 +1990,7 @@ const file_quorate_v1_monitor_proto_rawDesc = "" +
 	"\aAbsence\x12\x1b\n" +
 	"\tserver_id\x18\x01 \x01(\rR\bserverId\x121\n" +
 	"\x06reason\x18\x02 \x01(\x0e2\x19.quorate.v1.AbsenceReasonR\x06reason\x12\x12\n" +
-	"\x04text\x18\x03 \x01(\tR\x04text\"\xae\t\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\"\xbb\v\n" +
 	"\rServerFigures\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12$\n" +
 	"\x04role\x18\x02 \x01(\x0e2\x10.quorate.v1.RoleR\x04role\x12\x18\n" +
@@ -1787,11 +2024,29 @@ const file_quorate_v1_monitor_proto_rawDesc = "" +
 	"recoveries\x12:\n" +
 	"\ffailed_joins\x18\x18 \x01(\v2\x17.quorate.v1.FailedJoinsR\vfailedJoins\x12.\n" +
 	"\x10files_unrepaired\x18\x19 \x01(\bH\x02R\x0ffilesUnrepaired\x88\x01\x01\x12-\n" +
-	"\x10damaged_txn_zxid\x18\x1a \x01(\x04H\x03R\x0edamagedTxnZxid\x88\x01\x01B\x15\n" +
+	"\x10damaged_txn_zxid\x18\x1a \x01(\x04H\x03R\x0edamagedTxnZxid\x88\x01\x01\x12(\n" +
+	"\x10unknown_peer_ids\x18\x1b \x03(\rR\x0eunknownPeerIds\x120\n" +
+	"\x14foreign_outsider_ids\x18\x1c \x03(\rR\x12foreignOutsiderIds\x12,\n" +
+	"\x12unlisted_voter_ids\x18\x1d \x03(\rR\x10unlistedVoterIds\x12=\n" +
+	"\rtoken_issuers\x18\x1e \x01(\v2\x18.quorate.v1.TokenIssuersR\ftokenIssuers\x12B\n" +
+	"\x0fexpiring_tokens\x18\x1f \x03(\v2\x19.quorate.v1.ExpiringTokenR\x0eexpiringTokensB\x15\n" +
 	"\x13_differs_since_zxidB\x0e\n" +
 	"\f_founding_idB\x13\n" +
 	"\x11_files_unrepairedB\x13\n" +
-	"\x11_damaged_txn_zxid\"z\n" +
+	"\x11_damaged_txn_zxid\"d\n" +
+	"\fTokenIssuers\x121\n" +
+	"\aissuers\x18\x01 \x03(\v2\x17.quorate.v1.TokenIssuerR\aissuers\x12!\n" +
+	"\funchanged_ms\x18\x02 \x01(\x04R\vunchangedMs\"u\n" +
+	"\vTokenIssuer\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
+	"\x06issuer\x18\x02 \x01(\tR\x06issuer\x12&\n" +
+	"\x0fhas_remote_keys\x18\x03 \x01(\bR\rhasRemoteKeys\x12\x12\n" +
+	"\x04keys\x18\x04 \x03(\tR\x04keys\"`\n" +
+	"\rExpiringToken\x12\x18\n" +
+	"\asubject\x18\x01 \x01(\tR\asubject\x12\x16\n" +
+	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x1d\n" +
+	"\n" +
+	"expires_ms\x18\x03 \x01(\x04R\texpiresMs\"z\n" +
 	"\bRecovery\x12!\n" +
 	"\frecovered_id\x18\x01 \x01(\rR\vrecoveredId\x12\x15\n" +
 	"\x06old_id\x18\x02 \x01(\rR\x05oldId\x12\x12\n" +
@@ -1911,7 +2166,7 @@ func file_quorate_v1_monitor_proto_rawDescGZIP() []byte {
 }
 
 var file_quorate_v1_monitor_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_quorate_v1_monitor_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_quorate_v1_monitor_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_quorate_v1_monitor_proto_goTypes = []any{
 	(AbsenceReason)(0),          // 0: quorate.v1.AbsenceReason
 	(*ListServersRequest)(nil),  // 1: quorate.v1.ListServersRequest
@@ -1919,64 +2174,70 @@ var file_quorate_v1_monitor_proto_goTypes = []any{
 	(*Server)(nil),              // 3: quorate.v1.Server
 	(*Absence)(nil),             // 4: quorate.v1.Absence
 	(*ServerFigures)(nil),       // 5: quorate.v1.ServerFigures
-	(*Recovery)(nil),            // 6: quorate.v1.Recovery
-	(*FailedJoins)(nil),         // 7: quorate.v1.FailedJoins
-	(*PoolFigures)(nil),         // 8: quorate.v1.PoolFigures
-	(*PoolTenant)(nil),          // 9: quorate.v1.PoolTenant
-	(*PoolHolder)(nil),          // 10: quorate.v1.PoolHolder
-	(*PoolClosing)(nil),         // 11: quorate.v1.PoolClosing
-	(*MemoryUse)(nil),           // 12: quorate.v1.MemoryUse
-	(*ServerSample)(nil),        // 13: quorate.v1.ServerSample
-	(*Certificate)(nil),         // 14: quorate.v1.Certificate
-	(*GetLoadRequest)(nil),      // 15: quorate.v1.GetLoadRequest
-	(*GetLoadResponse)(nil),     // 16: quorate.v1.GetLoadResponse
-	(*Load)(nil),                // 17: quorate.v1.Load
-	(*Place)(nil),               // 18: quorate.v1.Place
-	(*PathLoad)(nil),            // 19: quorate.v1.PathLoad
-	(*ClientLoad)(nil),          // 20: quorate.v1.ClientLoad
-	(*StatusResponse)(nil),      // 21: quorate.v1.StatusResponse
-	(Role)(0),                   // 22: quorate.v1.Role
-	(*StorageSummary)(nil),      // 23: quorate.v1.StorageSummary
-	(*ReplyHeader)(nil),         // 24: quorate.v1.ReplyHeader
+	(*TokenIssuers)(nil),        // 6: quorate.v1.TokenIssuers
+	(*TokenIssuer)(nil),         // 7: quorate.v1.TokenIssuer
+	(*ExpiringToken)(nil),       // 8: quorate.v1.ExpiringToken
+	(*Recovery)(nil),            // 9: quorate.v1.Recovery
+	(*FailedJoins)(nil),         // 10: quorate.v1.FailedJoins
+	(*PoolFigures)(nil),         // 11: quorate.v1.PoolFigures
+	(*PoolTenant)(nil),          // 12: quorate.v1.PoolTenant
+	(*PoolHolder)(nil),          // 13: quorate.v1.PoolHolder
+	(*PoolClosing)(nil),         // 14: quorate.v1.PoolClosing
+	(*MemoryUse)(nil),           // 15: quorate.v1.MemoryUse
+	(*ServerSample)(nil),        // 16: quorate.v1.ServerSample
+	(*Certificate)(nil),         // 17: quorate.v1.Certificate
+	(*GetLoadRequest)(nil),      // 18: quorate.v1.GetLoadRequest
+	(*GetLoadResponse)(nil),     // 19: quorate.v1.GetLoadResponse
+	(*Load)(nil),                // 20: quorate.v1.Load
+	(*Place)(nil),               // 21: quorate.v1.Place
+	(*PathLoad)(nil),            // 22: quorate.v1.PathLoad
+	(*ClientLoad)(nil),          // 23: quorate.v1.ClientLoad
+	(*StatusResponse)(nil),      // 24: quorate.v1.StatusResponse
+	(Role)(0),                   // 25: quorate.v1.Role
+	(*StorageSummary)(nil),      // 26: quorate.v1.StorageSummary
+	(*ReplyHeader)(nil),         // 27: quorate.v1.ReplyHeader
 }
 var file_quorate_v1_monitor_proto_depIdxs = []int32{
-	21, // 0: quorate.v1.ListServersResponse.status:type_name -> quorate.v1.StatusResponse
+	24, // 0: quorate.v1.ListServersResponse.status:type_name -> quorate.v1.StatusResponse
 	3,  // 1: quorate.v1.ListServersResponse.servers:type_name -> quorate.v1.Server
 	5,  // 2: quorate.v1.Server.figures:type_name -> quorate.v1.ServerFigures
 	4,  // 3: quorate.v1.Server.absence:type_name -> quorate.v1.Absence
 	0,  // 4: quorate.v1.Absence.reason:type_name -> quorate.v1.AbsenceReason
-	22, // 5: quorate.v1.ServerFigures.role:type_name -> quorate.v1.Role
-	13, // 6: quorate.v1.ServerFigures.now:type_name -> quorate.v1.ServerSample
-	23, // 7: quorate.v1.ServerFigures.storage:type_name -> quorate.v1.StorageSummary
-	14, // 8: quorate.v1.ServerFigures.certificates:type_name -> quorate.v1.Certificate
-	13, // 9: quorate.v1.ServerFigures.history:type_name -> quorate.v1.ServerSample
-	12, // 10: quorate.v1.ServerFigures.memory_uses:type_name -> quorate.v1.MemoryUse
-	8,  // 11: quorate.v1.ServerFigures.pool:type_name -> quorate.v1.PoolFigures
-	6,  // 12: quorate.v1.ServerFigures.recoveries:type_name -> quorate.v1.Recovery
-	7,  // 13: quorate.v1.ServerFigures.failed_joins:type_name -> quorate.v1.FailedJoins
-	9,  // 14: quorate.v1.PoolFigures.tenants:type_name -> quorate.v1.PoolTenant
-	10, // 15: quorate.v1.PoolFigures.holders:type_name -> quorate.v1.PoolHolder
-	11, // 16: quorate.v1.PoolFigures.closings:type_name -> quorate.v1.PoolClosing
-	24, // 17: quorate.v1.GetLoadResponse.header:type_name -> quorate.v1.ReplyHeader
-	17, // 18: quorate.v1.GetLoadResponse.total:type_name -> quorate.v1.Load
-	4,  // 19: quorate.v1.GetLoadResponse.absent:type_name -> quorate.v1.Absence
-	19, // 20: quorate.v1.GetLoadResponse.paths:type_name -> quorate.v1.PathLoad
-	19, // 21: quorate.v1.GetLoadResponse.watched:type_name -> quorate.v1.PathLoad
-	20, // 22: quorate.v1.GetLoadResponse.clients:type_name -> quorate.v1.ClientLoad
-	18, // 23: quorate.v1.PathLoad.place:type_name -> quorate.v1.Place
-	17, // 24: quorate.v1.PathLoad.load:type_name -> quorate.v1.Load
-	20, // 25: quorate.v1.PathLoad.clients:type_name -> quorate.v1.ClientLoad
-	17, // 26: quorate.v1.ClientLoad.load:type_name -> quorate.v1.Load
-	18, // 27: quorate.v1.ClientLoad.place:type_name -> quorate.v1.Place
-	1,  // 28: quorate.v1.MonitorService.ListServers:input_type -> quorate.v1.ListServersRequest
-	15, // 29: quorate.v1.MonitorService.GetLoad:input_type -> quorate.v1.GetLoadRequest
-	2,  // 30: quorate.v1.MonitorService.ListServers:output_type -> quorate.v1.ListServersResponse
-	16, // 31: quorate.v1.MonitorService.GetLoad:output_type -> quorate.v1.GetLoadResponse
-	30, // [30:32] is the sub-list for method output_type
-	28, // [28:30] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	25, // 5: quorate.v1.ServerFigures.role:type_name -> quorate.v1.Role
+	16, // 6: quorate.v1.ServerFigures.now:type_name -> quorate.v1.ServerSample
+	26, // 7: quorate.v1.ServerFigures.storage:type_name -> quorate.v1.StorageSummary
+	17, // 8: quorate.v1.ServerFigures.certificates:type_name -> quorate.v1.Certificate
+	16, // 9: quorate.v1.ServerFigures.history:type_name -> quorate.v1.ServerSample
+	15, // 10: quorate.v1.ServerFigures.memory_uses:type_name -> quorate.v1.MemoryUse
+	11, // 11: quorate.v1.ServerFigures.pool:type_name -> quorate.v1.PoolFigures
+	9,  // 12: quorate.v1.ServerFigures.recoveries:type_name -> quorate.v1.Recovery
+	10, // 13: quorate.v1.ServerFigures.failed_joins:type_name -> quorate.v1.FailedJoins
+	6,  // 14: quorate.v1.ServerFigures.token_issuers:type_name -> quorate.v1.TokenIssuers
+	8,  // 15: quorate.v1.ServerFigures.expiring_tokens:type_name -> quorate.v1.ExpiringToken
+	7,  // 16: quorate.v1.TokenIssuers.issuers:type_name -> quorate.v1.TokenIssuer
+	12, // 17: quorate.v1.PoolFigures.tenants:type_name -> quorate.v1.PoolTenant
+	13, // 18: quorate.v1.PoolFigures.holders:type_name -> quorate.v1.PoolHolder
+	14, // 19: quorate.v1.PoolFigures.closings:type_name -> quorate.v1.PoolClosing
+	27, // 20: quorate.v1.GetLoadResponse.header:type_name -> quorate.v1.ReplyHeader
+	20, // 21: quorate.v1.GetLoadResponse.total:type_name -> quorate.v1.Load
+	4,  // 22: quorate.v1.GetLoadResponse.absent:type_name -> quorate.v1.Absence
+	22, // 23: quorate.v1.GetLoadResponse.paths:type_name -> quorate.v1.PathLoad
+	22, // 24: quorate.v1.GetLoadResponse.watched:type_name -> quorate.v1.PathLoad
+	23, // 25: quorate.v1.GetLoadResponse.clients:type_name -> quorate.v1.ClientLoad
+	21, // 26: quorate.v1.PathLoad.place:type_name -> quorate.v1.Place
+	20, // 27: quorate.v1.PathLoad.load:type_name -> quorate.v1.Load
+	23, // 28: quorate.v1.PathLoad.clients:type_name -> quorate.v1.ClientLoad
+	20, // 29: quorate.v1.ClientLoad.load:type_name -> quorate.v1.Load
+	21, // 30: quorate.v1.ClientLoad.place:type_name -> quorate.v1.Place
+	1,  // 31: quorate.v1.MonitorService.ListServers:input_type -> quorate.v1.ListServersRequest
+	18, // 32: quorate.v1.MonitorService.GetLoad:input_type -> quorate.v1.GetLoadRequest
+	2,  // 33: quorate.v1.MonitorService.ListServers:output_type -> quorate.v1.ListServersResponse
+	19, // 34: quorate.v1.MonitorService.GetLoad:output_type -> quorate.v1.GetLoadResponse
+	33, // [33:35] is the sub-list for method output_type
+	31, // [31:33] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_monitor_proto_init() }
@@ -1987,14 +2248,14 @@ func file_quorate_v1_monitor_proto_init() {
 	file_quorate_v1_cluster_proto_init()
 	file_quorate_v1_common_proto_init()
 	file_quorate_v1_monitor_proto_msgTypes[4].OneofWrappers = []any{}
-	file_quorate_v1_monitor_proto_msgTypes[12].OneofWrappers = []any{}
+	file_quorate_v1_monitor_proto_msgTypes[15].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_monitor_proto_rawDesc), len(file_quorate_v1_monitor_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   20,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -19,8 +19,9 @@ pub(super) fn describe_lost_data(members: &[Member]) -> Option<String> {
     };
     if kept.is_empty() {
         return Some(format!(
-            "{cause}, so there is no quorum: {START_NEW_ENSEMBLE}, and restore a backup with `quorate restore FILE`. \
-             The writes after that backup are lost"
+            "{cause}, so there is no quorum: if the ensemble has further servers, add them to `member`, and restart. \
+             Otherwise, {START_NEW_ENSEMBLE}, and restore a backup with `quorate restore FILE`. The writes after that \
+             backup are lost"
         ));
     }
     let quorum = (lost.len() + kept.len()) / 2 + 1;

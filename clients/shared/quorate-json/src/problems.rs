@@ -1,6 +1,7 @@
 //! Finds what is wrong with an ensemble, for the command line and the web console alike. Each text says what to do.
 
 mod incarnations;
+mod tokens;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -118,6 +119,9 @@ impl Ensemble {
         problems.extend(self.figures().filter_map(|(id, figures)| of_memory(id, figures)));
         problems.extend(self.figures().filter_map(|(id, figures)| of_pool(id, figures.pool.as_ref()?)));
         problems.extend(self.figures().flat_map(|(id, figures)| of_files(id, figures)));
+        problems.extend(self.of_unlisted_voters());
+        problems.extend(self.of_issuers());
+        problems.extend(self.of_expiring_tokens());
         problems.extend(self.of_clocks(clock_ahead_ms));
         problems.extend(self.figures().flat_map(|(id, figures)| of_certificates(id, figures)));
         if let Some(count @ 1..) = self.figures().map(|(_, figures)| figures.quotas_exceeded).max() {
@@ -181,6 +185,18 @@ impl Ensemble {
             failure.running && (failure.server_id == own || self.status.members.iter().any(is_cut_off))
         };
         self.details.connection_failures.iter().filter(is_mistake).map(describe).collect()
+    }
+
+    fn of_unlisted_voters(&self) -> Option<ClusterProblem> {
+        let outdated = || self.figures().filter(|(_, figures)| !figures.unlisted_voter_ids.is_empty());
+        outdated().next()?;
+        let text = format!(
+            "the configured members of {} lack {}, so lost disks or a recovery can split the ensemble: list all servers \
+             in `member`. A change of the file needs no restart",
+            name_servers(outdated().map(|(id, _)| id)),
+            name_servers(outdated().flat_map(|(_, figures)| figures.unlisted_voter_ids.iter().copied()))
+        );
+        Some(problem(Warning, None, "operating/membership.md#keep-the-files-current", text))
     }
 
     fn of_disk(&self, id: u32, disk: &StorageSummary) -> Option<ClusterProblem> {
@@ -479,6 +495,39 @@ mod tests {
         assert!(found[0].2.contains("start no further one") && found[1].2.contains("keep it off"), "{found:?}");
     }
 
+    /// Gives servers 1 to 3 these keys of the issuer `local`; `-` for an earlier release.
+    fn judge_keys(keys: [&str; 3], unchanged_ms: u64) -> Vec<String> {
+        let found = judge(|all| {
+            for (id, keys) in (1..).zip(keys).filter(|(_, keys)| *keys != "-") {
+                let keys = keys.split_whitespace().map(str::to_owned).collect();
+                let issuers = vec![proto::TokenIssuer { name: "local".to_owned(), keys, ..Default::default() }];
+                figures(all, id).token_issuers = Some(proto::TokenIssuers { issuers, unchanged_ms });
+            }
+        });
+        found.into_iter().map(|(_, _, text)| text).collect()
+    }
+
+    #[test]
+    fn different_keys_are_a_problem_unless_a_rotation_is_in_progress() {
+        for keys in [["old", "new old", "new old"], ["new", "new old", "new"], ["", "old", "old"]] {
+            assert!(judge_keys(keys, 119_000).is_empty(), "{keys:?}");
+            assert_eq!(judge_keys(keys, 120_000).len(), 1, "{keys:?}");
+        }
+        assert!(judge_keys(["new", "old", "new"], 0)[0].contains("(servers 1, 3: key new; server 2: key old)"));
+        assert!(judge_keys(["new", "-", "new"], 120_000).is_empty());
+    }
+
+    #[test]
+    fn old_data_is_offered_with_the_need_for_its_majority() {
+        let advice = |old_ids: &[u32]| {
+            let recovery =
+                |old_id: &u32| proto::Recovery { recovered_id: 1, old_id: *old_id, zxid: 7, old_can_wait: true };
+            judge(|all| figures(all, 1).recoveries = old_ids.iter().map(recovery).collect()).remove(0).2
+        };
+        assert!(advice(&[2]).contains("stops all writes until a majority of the old voters runs"));
+        assert!(!advice(&[2, 3]).contains("stops all writes"));
+    }
+
     #[test]
     fn each_fault_is_one_problem_of_its_server() {
         fn certificate(expires_ms: u64) -> Vec<proto::Certificate> {
@@ -525,6 +574,17 @@ mod tests {
         }
         check(|all| lead(all, proto::Role::Leading), Warning, Some(3), "server 3 has data from another founding");
         assert!(judge(|all| lead(all, proto::Role::Looking))[0].2.contains("from different foundings"));
+        check(|all| figures(all, 2).unlisted_voter_ids = vec![3], Warning, None, "of server 2 lack server 3");
+        check(|all| figures(all, 2).unknown_peer_ids = vec![4, 5], Critical, None, "servers 4, 5 may have data");
+        check(|all| figures(all, 2).foreign_outsider_ids = vec![4], Critical, None, "two ensembles");
+        fn expire_everywhere(all: &mut proto::ListServersResponse) {
+            let token =
+                proto::ExpiringToken { subject: "services/a".into(), tenant: "shop".into(), expires_ms: 86_401_000 };
+            for id in 1..=3 {
+                figures(all, id).expiring_tokens.push(token.clone());
+            }
+        }
+        check(expire_everywhere, Warning, None, "services/a in tenant shop is in use, and expires in 1 d");
         check(|all| all.reconfiguring = true, Warning, None, "not complete");
         check(|all| absent(all, AbsenceReason::NoAnswer), Warning, Some(3), "has not reported");
         check(

@@ -242,6 +242,7 @@ fn status_response(reply: Reply, _: &ReplyContext, header: Option<v1::ReplyHeade
         failed_joins: _,
         damaged_record: _,
         has_unrepaired_files: _,
+        unknown_peers: _,
     } = *status;
     // Zxid of the described state: the server may have applied further txns since.
     let header = header.map(|header| v1::ReplyHeader { zxid: applied.0, ..header });

@@ -8,7 +8,8 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use prost::Message as _;
 use quorate_proto::peer::v1;
-use quorate_types::{Features, ServerId};
+use quorate_types::{Features, IncarnationId, ServerId};
+use quorate_zab::Input;
 use thiserror::Error;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
@@ -19,7 +20,7 @@ use super::codec::{self, DecodeError, PiecesMut};
 use super::hello::{self, CallKind, HelloRefusal};
 use super::shared::Shared;
 use super::socket::{Io, Socket};
-use super::tls::MISMATCH_REMEDY;
+use super::tls::{CallerCertificate, MISMATCH_REMEDY};
 use super::{link, query, session, snapshot};
 
 /// Pause after a failed accept, which usually means that file descriptors are exhausted.
@@ -137,12 +138,7 @@ async fn authenticate(shared: &Shared, stream: TcpStream) -> Result<Authenticate
     };
     let first = call.next().await?.ok_or(CallError::Ended)?;
     let (hello, purpose) = read_hello(kind, first)?;
-    let checked = hello::check(shared.identity, &hello).and_then(|from| {
-        let Some(certificate) = certificate else { return Ok(from) };
-        let addresses = shared.address_book.lock().candidates(from);
-        certificate.verify(from, &addresses).map(|()| from)
-    });
-    match checked {
+    match check_caller(shared, &hello, certificate.as_ref()) {
         Ok(from) => Ok(AuthenticatedCall { call, from, features: Features::from_bits_retain(hello.features), purpose }),
         Err(refusal) => {
             // This server's id is expected in its own calls. From another server, it is a mistake in the settings.
@@ -152,6 +148,29 @@ async fn authenticate(shared: &Shared, stream: TcpStream) -> Result<Authenticate
             Err(if is_own { AcceptError::OwnCall } else { refused })
         }
     }
+}
+
+/// Returns the caller's id. `certificate` is `None` if the host name in it need not be checked.
+fn check_caller(
+    shared: &Shared,
+    hello: &v1::Hello,
+    certificate: Option<&CallerCertificate>,
+) -> Result<ServerId, HelloRefusal> {
+    let from = hello::check(shared.identity, hello)?;
+    let addresses = shared.address_book.lock().candidates(from);
+    if let Some((likeliest, others)) = addresses.split_first() {
+        if let Some(certificate) = certificate {
+            certificate.verify(from, likeliest, others)?;
+        }
+        shared.outsiders.lock().forget(from);
+        return Ok(from);
+    }
+    shared.outsiders.lock().record_call(from, hello.incarnation_id.map(IncarnationId), Instant::now());
+    if certificate.is_none() {
+        return Ok(from);
+    }
+    shared.sink.push(Input::UnknownPeer(from));
+    Err(shared.outsiders.lock().refusal(shared.identity.server, from))
 }
 
 fn read_hello(kind: CallKind, bytes: Bytes) -> Result<(v1::Hello, IncomingPurpose), DecodeError> {

@@ -84,6 +84,12 @@ impl AddressBook {
         candidates
     }
 
+    /// Returns the likeliest peer address of each member that has one.
+    pub(super) fn peer_addresses(&self) -> BTreeMap<ServerId, String> {
+        let with_address = |server: &ServerId| Some((*server, self.candidates(*server).into_iter().next()?));
+        self.members.keys().filter_map(with_address).collect()
+    }
+
     /// Returns the peer address of this server in the replicated configuration.
     pub(super) fn own(&self) -> Option<&String> {
         self.members.get(&self.own_id)?.as_ref().map(|address| &address.peer)

@@ -15,12 +15,17 @@ use super::tls::Tls;
 /// What this server remembers of the features of the others. A receiver records it for the next start.
 pub type LastFeatures = watch::Sender<Option<RememberedFeatures>>;
 
+/// The peer addresses of the current members. A receiver records them for the next start.
+pub type LastMembers = watch::Sender<BTreeMap<ServerId, String>>;
+
 #[derive(Clone)]
 pub struct Config {
     /// Addresses of the members: from this server's settings, or else from `/zookeeper/config`.
     pub addresses: BTreeMap<ServerId, MemberAddress>,
     /// Peer addresses of members that are missing in `addresses`, as the last start knew them.
     pub recorded_addresses: BTreeMap<ServerId, String>,
+    /// The transport keeps them up to date.
+    pub last_members: LastMembers,
     /// The addresses that host names had before the start. The transport keeps them up to date.
     pub last_addresses: LastAddresses,
     /// As of the last run. The driver keeps them up to date.
@@ -69,6 +74,7 @@ impl Config {
         Config {
             addresses,
             recorded_addresses: BTreeMap::new(),
+            last_members: LastMembers::default(),
             last_addresses: LastAddresses::default(),
             last_features: LastFeatures::default(),
             look_up: names::ask_system,

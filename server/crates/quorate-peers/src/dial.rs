@@ -332,7 +332,8 @@ impl Dial<'_> {
         let began = Instant::now();
         let mut call = Call::dial(io, purpose.kind()).await.map_err(call_error)?;
         let mut out = PiecesMut::default();
-        let hello = v1::Hello { features: shared.features.bits(), ..hello::hello(shared.identity, to) };
+        let incarnation_id = shared.outsiders.lock().own_incarnation().map(|id| id.0);
+        let hello = v1::Hello { features: shared.features.bits(), incarnation_id, ..hello::hello(shared.identity, to) };
         purpose.put_hello(hello, &mut out);
         call.send(&mut out).map_err(call_error)?;
         let reply = call.next().await.map_err(call_error)?.ok_or_else(|| call_error(CallError::Ended))?;

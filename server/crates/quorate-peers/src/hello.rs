@@ -90,6 +90,7 @@ pub(super) fn hello(identity: Identity, wanted: ServerId) -> v1::Hello {
         server_id: identity.server.0.into(),
         wanted_server_id: wanted.0.into(),
         features: Features::ALL.bits(),
+        incarnation_id: None,
     }
 }
 

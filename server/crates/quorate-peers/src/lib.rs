@@ -16,6 +16,7 @@
 //! | `codec` | encoding of messages |
 //! | `session`, `link`, [`snapshot`], `query` | the four kinds of calls |
 //! | `outbound` | queue from the driver to the task of a call |
+//! | `outsiders` | callers that are no members, and may belong to a second ensemble |
 //! | `own_address` | addresses at which this server listens for other servers |
 //! | `snapshot_receiver` | writes a received snapshot to the disk; the simulator runs it, too |
 //! | `configured_member`, [`server_lines`], `zookeeper_id` | the addresses and ids of members, as users and ZooKeeper write them |
@@ -23,7 +24,7 @@
 //! | `shared` | state that the tasks share |
 //!
 //! Invariants:
-//! - Every call starts with a hello. Nothing is reported to the driver before the hello is accepted.
+//! - Every call starts with a hello. Of a refused one, the driver learns at most the id of an unknown caller.
 //! - The messages of a session are reported in order, and then, once, the end of the session.
 //! - After the driver has closed a session, nothing of the session is reported, not even its end.
 //! - Only the task of a call waits for the server at the other end. The driver never waits.
@@ -43,6 +44,7 @@ pub mod limits;
 mod link;
 mod names;
 mod outbound;
+mod outsiders;
 mod own_address;
 mod query;
 pub mod relocation;
@@ -60,7 +62,7 @@ mod zookeeper_id;
 
 pub use address_book::member_address;
 pub use codec::{DecodeError, message_from_leader, round_trip};
-pub use config::{Config, LastFeatures, Timing};
+pub use config::{Config, LastFeatures, LastMembers, Timing};
 pub use configured_member::ConfiguredMember;
 pub use hello::{HelloRefusal, Identity, PROTOCOL_VERSION};
 pub use names::{LastAddresses, LookUp};

@@ -4,7 +4,7 @@
 //! asked, and the wait ends when the link does. So a dead server delays no query.
 
 use std::sync::{Arc, Weak};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures_util::future::{BoxFuture, join_all};
@@ -39,6 +39,13 @@ pub enum Unanswered {
 pub struct Queries(pub(super) Weak<Shared>);
 
 impl Queries {
+    /// Returns the servers that call this one with the data of another incarnation, and are no members.
+    pub fn foreign_outsiders(&self) -> Vec<ServerId> {
+        let Some(shared) = self.0.upgrade() else { return Vec::new() };
+        let linked: Vec<ServerId> = shared.incoming_links.lock().keys().copied().collect();
+        shared.outsiders.lock().foreign(&linked, Instant::now())
+    }
+
     /// Asks all other members at once, for at most `patience`.
     pub async fn ask_all(&self, question: &Question, patience: Duration) -> Vec<(ServerId, Result<Bytes, Unanswered>)> {
         let Some(shared) = &self.0.upgrade() else { return Vec::new() };

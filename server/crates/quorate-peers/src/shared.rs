@@ -19,6 +19,7 @@ use super::config::Timing;
 use super::hello::Identity;
 use super::link::{IncomingLink, Link};
 use super::names::Names;
+use super::outsiders::Outsiders;
 use super::query::Answerer;
 use super::route::Route;
 use super::session::PeerSession;
@@ -35,6 +36,7 @@ pub(super) struct Shared {
     /// The features that this server announces.
     pub(super) features: Features,
     pub(super) address_book: Mutex<AddressBook>,
+    pub(super) outsiders: Mutex<Outsiders>,
     pub(super) names: Arc<Names>,
     pub(super) sink: Arc<dyn Sink>,
     pub(super) answerer: OnceLock<Answerer>,
@@ -74,6 +76,7 @@ impl Shared {
             connections_max: config.connections_max,
             features: config.features,
             address_book: Mutex::new(AddressBook::new(identity.server, config.addresses, config.recorded_addresses)),
+            outsiders: Mutex::default(),
             names: Arc::new(Names::new(config.look_up, config.last_addresses)),
             sink,
             answerer: OnceLock::new(),

@@ -240,26 +240,16 @@ impl Tls {
 }
 
 impl CallerCertificate {
-    /// Verifies the certificate like that of a dialed server. `addresses` has the possible addresses of the server, the
-    /// likeliest first.
-    pub(super) fn verify(&self, server: ServerId, addresses: &[String]) -> Result<(), HelloRefusal> {
-        let mut first_error = None;
-        for address in addresses {
-            match self.verify_host(host(address)) {
-                Ok(()) => return Ok(()),
-                Err(error) => first_error = first_error.or(Some(error)),
-            }
+    /// Verifies the certificate like that of a dialed server, for the likeliest address of the server or another one.
+    pub(super) fn verify(&self, server: ServerId, likeliest: &str, others: &[String]) -> Result<(), HelloRefusal> {
+        let Err(error) = self.verify_host(host(likeliest)) else { return Ok(()) };
+        if others.iter().any(|address| self.verify_host(host(address)).is_ok()) {
+            return Ok(());
         }
-        Err(HelloRefusal::Certificate(match first_error {
-            Some(error) => {
-                let description: String = describe(&error).chars().take(DESCRIPTION_CHARS_MAX).collect();
-                format!("the certificate of server {server} is not valid for its address: {description}; {REMEDY}")
-            }
-            None => format!(
-                "server {server} has no known address, so its certificate cannot be verified: first add the server, \
-                 with `quorate reconfig --add {server}=HOST:PORT:observer`, or set peer_tls_names = false"
-            ),
-        }))
+        let description: String = describe(&error).chars().take(DESCRIPTION_CHARS_MAX).collect();
+        let detail =
+            format!("the certificate of server {server} is not valid for its address: {description}; {REMEDY}");
+        Err(HelloRefusal::Certificate(detail))
     }
 
     fn verify_host(&self, host: &str) -> Result<(), Error> {

@@ -9,7 +9,7 @@ use quorate_net::connections::listener_set::{CurrentAddress, ListenerSet};
 use quorate_net::tls::FileStatus;
 use quorate_replica::MemberLines;
 use quorate_storage::{RealDisk, SnapshotDir};
-use quorate_types::{LogPosition, Members, ServerId, Zxid};
+use quorate_types::{IncarnationId, LogPosition, Members, ServerId, Zxid};
 use quorate_zab::{ConnectionId, Member, Notification, PeerOutput};
 use tokio::net::TcpListener;
 
@@ -19,12 +19,13 @@ use super::query::{Answerer, Queries};
 use super::shared::Shared;
 use super::sink::Sink;
 use super::tls::Tls;
-use super::{Config, LastFeatures, accept, session, snapshot};
+use super::{Config, LastFeatures, LastMembers, accept, session, snapshot};
 use crate::server_lines;
 
 pub struct Peers {
     pub(super) shared: Arc<Shared>,
     pub(super) listeners: Arc<ListenerSet>,
+    last_members: LastMembers,
     pub last_features: LastFeatures,
 }
 
@@ -41,6 +42,7 @@ impl Peers {
         sink: Arc<dyn Sink>,
     ) -> Peers {
         assert_eq!(identity.cluster, snapshots.cluster_id(), "the snapshots belong to another ensemble");
+        let last_members = config.last_members.clone();
         let last_features = config.last_features.clone();
         let shared = Arc::new(Shared::new(identity, config, snapshots, sink));
         if let Some(tls) = shared.tls.clone() {
@@ -55,12 +57,17 @@ impl Peers {
                 closed
             }
         };
-        Peers { shared, listeners: Arc::new(ListenerSet::new(listener, current, serve)), last_features }
+        Peers { shared, listeners: Arc::new(ListenerSet::new(listener, current, serve)), last_members, last_features }
     }
 
     /// Returns the status of the certificate for connections between servers.
     pub fn file_status(&self) -> Option<FileStatus> {
         self.shared.tls.as_ref().map(Tls::file_status)
+    }
+
+    /// Sets the incarnation of this server's data, which its calls announce.
+    pub fn set_incarnation(&self, id: Option<IncarnationId>) {
+        self.shared.outsiders.lock().set_own_incarnation(id);
     }
 
     /// Sets what answers the queries of other servers, and returns the means to ask them.
@@ -140,6 +147,8 @@ impl Peers {
                 address_book.own().cloned().filter(|own| Some(own) != before.as_ref()),
             )
         };
+        let addresses = self.shared.address_book.lock().peer_addresses();
+        self.last_members.send_replace(addresses);
         self.shared.names.retain(&names);
         if let Some(own) = own {
             self.listen_as_configured(own);

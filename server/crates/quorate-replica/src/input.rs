@@ -53,6 +53,8 @@ pub enum Control {
     /// Whether several tenants use this server at the moment. Then each of them may have fewer writes in flight, so
     /// that the writes of the others wait less.
     Shared(bool),
+    /// Whether the server accepts long-lived tokens. As the leader, it then makes revocations last as long.
+    KeepRevocations(bool),
     SpareMemory(crate::SpareMemory),
     /// The bytes of replies and slices that all outboxes together may get from now on without reservations.
     SpareBytes(usize),

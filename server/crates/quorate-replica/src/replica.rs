@@ -37,7 +37,7 @@ use crate::snapshot_pressure::SnapshotPressure;
 use crate::snapshots::Snapshots;
 use crate::staleness::Staleness;
 use crate::takeover::{self, TakeoverControl};
-use crate::tenants::TenantCleanup;
+use crate::tenants::{RevocationKeeper, TenantCleanup};
 use crate::timeline::TimelineNaming;
 use crate::watch::Watches;
 use crate::work_budget::WorkBudget;
@@ -67,6 +67,7 @@ pub struct Replica {
     timeline: TimelineNaming,
     pub(crate) expiry: Expiry,
     tenant_cleanup: TenantCleanup,
+    revocations: RevocationKeeper,
     pub(crate) disk_space: DiskSpace,
     pub(crate) memory: MemoryUsage,
     pub(crate) in_flight: InFlightWrites,
@@ -106,6 +107,7 @@ impl Replica {
             timeline: TimelineNaming::default(),
             expiry: Expiry::default(),
             tenant_cleanup: TenantCleanup::default(),
+            revocations: RevocationKeeper::default(),
             disk_space: DiskSpace::default(),
             memory: MemoryUsage::default(),
             in_flight: InFlightWrites::default(),
@@ -278,6 +280,7 @@ impl Replica {
         match control {
             Control::Shared(is_shared) => self.cx.pipeline.load.is_shared = is_shared,
             Control::SpareMemory(spare) => (self.memory.spare, self.watches.spare_memory) = (spare, spare),
+            Control::KeepRevocations(is_enabled) => self.revocations.is_enabled = is_enabled,
             Control::SpareBytes(bytes) => self.reservations.spare_bytes = bytes,
             Control::Grant(grant) => self.on_granted(grant),
             Control::MarkProgress => self.watches.mark_all(),
@@ -333,6 +336,7 @@ impl Replica {
         if self.may_delete() {
             self.expiry.find_expired(&self.cx);
             self.tenant_cleanup.find_work(&self.cx);
+            self.revocations.find_work(&self.cx);
         }
         self.disk_space.transfer_if_full(&mut self.cx);
         self.restores.abort_idle(&mut self.cx);

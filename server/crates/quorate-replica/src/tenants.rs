@@ -1,6 +1,7 @@
-//! Which servers have to support tenants, and the deletion of a tenant's data.
+//! Which servers have to support tenants, and the leader's work on their registry.
 
-use quorate_types::{Code, Error, Features, Proposal, Request, Restore, TenantChange, Update};
+use quorate_tree::Restorer;
+use quorate_types::{Code, Epoch, Error, Features, Proposal, Request, Restore, TenantChange, Update};
 
 use crate::context::Context;
 
@@ -66,5 +67,40 @@ impl TenantCleanup {
             }
             self.is_due = cx.pending.is_cleaning_up();
         }
+    }
+}
+
+/// Makes revocations last as long as long-lived tokens. Each step follows as soon as the last one is applied.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct RevocationKeeper {
+    /// Whether this server accepts long-lived tokens.
+    pub(crate) is_enabled: bool,
+    /// Whether there may be a further step. Only ticks look for new work, because that visits all tenants.
+    is_due: bool,
+    /// The last epoch in which this server, as the leader, has found all revocations extended.
+    complete_in: Option<Epoch>,
+}
+
+impl RevocationKeeper {
+    /// On a leader.
+    pub(crate) fn find_work(&mut self, cx: &Context) {
+        self.is_due = self.is_enabled && cx.tree.has_unextended_revocations();
+        if !self.is_enabled {
+            self.complete_in = None;
+        } else if !self.is_due {
+            self.complete_in = Some(cx.agreement.zab.epoch());
+        }
+    }
+
+    /// On a leader: proposes the next step, unless the last one is pending.
+    pub(crate) fn extend(&mut self, cx: &mut Context) {
+        if !self.is_due || cx.pending.is_cleaning_up() {
+            return;
+        }
+        let wall_ms = cx.now.wall_ms;
+        let has_led_since = self.complete_in == Some(cx.agreement.zab.epoch());
+        let restorer = if has_led_since { Restorer::ThisLeader } else { Restorer::Unknown };
+        cx.propose_internal(|pending, tree, zxid| pending.prepare_extension(tree, zxid, wall_ms, restorer));
+        self.is_due = cx.pending.is_cleaning_up();
     }
 }

@@ -8,12 +8,14 @@ mod load;
 mod pool;
 pub(crate) mod ranking;
 pub(crate) mod sampler;
+mod tokens;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use prost::Message;
+use quorate_auth::Authenticator;
 use quorate_peers::limits::FILLER_BYTES_MAX;
 use quorate_peers::{Peers, Queries, Unanswered};
 use quorate_proto::peer::v1::query_request::Question;
@@ -21,10 +23,11 @@ use quorate_proto::peer::v1::{FiguresQuestion, LoadQuestion};
 use quorate_proto::v1::{self, AbsenceReason};
 use quorate_replica::Replica;
 use quorate_sync::Mutex;
-use quorate_types::{Caller, TenantName};
+use quorate_types::{Caller, Members, TenantName};
 use tokio::sync::{Semaphore, oneshot};
 
 use self::figures::Figures;
+use self::tokens::Tokens;
 use crate::handles::Handles;
 use crate::scheduler::Scheduler;
 
@@ -43,6 +46,9 @@ type Look = Box<dyn FnOnce(&Replica, &Scheduler) + Send>;
 
 pub struct Monitor {
     figures: Figures,
+    tokens: Tokens,
+    /// As of the driver's last tick; `None` unless the server serves, and no reconfiguration is in progress.
+    members: Mutex<Option<Members>>,
     /// Not set on a standalone server.
     queries: OnceLock<Queries>,
     calls: Semaphore,
@@ -55,6 +61,8 @@ impl Default for Monitor {
     fn default() -> Monitor {
         Monitor {
             figures: Figures::default(),
+            tokens: Tokens::default(),
+            members: Mutex::default(),
             queries: OnceLock::new(),
             calls: Semaphore::new(CONCURRENT_MAX),
             rankings: Arc::new(Semaphore::new(CONCURRENT_MAX)),
@@ -66,9 +74,19 @@ impl Default for Monitor {
 impl Monitor {
     /// Carries out one look, so that operators never take more than a small part of the driver's time.
     pub(crate) fn on_tick(&self, replica: &Replica, scheduler: &Scheduler) {
-        self.figures.set_status(replica.status());
+        let status = replica.status();
+        let members = if status.serving && !status.amnesiac { replica.settled_members() } else { None };
+        if self.members.lock().as_ref() != members {
+            *self.members.lock() = members.cloned();
+        }
+        self.figures.set_status(status);
         let next = self.looks.lock().pop_front();
         next.into_iter().for_each(|(look, _)| look(replica, scheduler));
+    }
+
+    /// Returns the members, unless they are changing, or this server may not know the current ones.
+    pub fn settled_members(&self) -> Option<Members> {
+        self.members.lock().clone()
     }
 
     /// Has the driver call `read` at one of its next ticks. Returns `None` if the driver has stopped.
@@ -107,8 +125,12 @@ pub fn connect(handles: &Arc<Handles>, peers: &Peers) {
 }
 
 /// Records the recent past, and never returns.
-pub async fn record(handles: Arc<Handles>) {
+pub async fn record(handles: Arc<Handles>, authenticator: Authenticator) {
     loop {
+        handles.monitor.tokens.update(&authenticator, handles.clock.uptime_ms());
+        if let Some(queries) = handles.monitor.queries.get() {
+            handles.metrics.drift.set_foreign_outsiders(&queries.foreign_outsiders());
+        }
         figures::record(&handles);
         handles.inbox.sampler().end_second(handles.clock.uptime_ms());
         tokio::time::sleep(Duration::from_secs(1)).await;

@@ -47,6 +47,7 @@ pub struct Published {
     tenants: Registry,
     /// Whether `tenants` has any content. If not, calls need not lock it.
     has_tenants: AtomicBool,
+    can_refuse_tokens: AtomicBool,
     takeover: watch::Sender<TakeoverView>,
     has_failing_relays: AtomicBool,
     is_disk_low: AtomicBool,
@@ -63,6 +64,7 @@ impl Published {
             now_ms: AtomicU64::new(0),
             tenants: Registry::default(),
             has_tenants: AtomicBool::new(false),
+            can_refuse_tokens: AtomicBool::new(false),
             takeover: watch::Sender::new(TakeoverView::WITHOUT_TAKEOVER),
             has_failing_relays: AtomicBool::new(false),
             is_disk_low: AtomicBool::new(false),
@@ -102,6 +104,7 @@ impl Published {
     pub(crate) fn set_tenants(&self, tenants: &Arc<Tenants>) {
         *self.tenants.write() = Arc::clone(tenants);
         self.has_tenants.store(!tenants.is_empty(), Ordering::Release);
+        self.can_refuse_tokens.store(tenants.can_refuse_tokens(), Ordering::Release);
     }
 
     pub(crate) fn set_takeover(&self, view: TakeoverView) {
@@ -147,7 +150,7 @@ impl Published {
     /// Returns the tenants and the revoked tokens; `None` if there are neither.
     #[must_use]
     pub fn tenants(&self) -> Option<Arc<Tenants>> {
-        self.has_tenants().then(|| Arc::clone(&self.tenants.read()))
+        self.can_refuse_tokens.load(Ordering::Acquire).then(|| Arc::clone(&self.tenants.read()))
     }
 
     /// Whether there are tenants or revoked tokens.

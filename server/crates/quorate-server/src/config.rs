@@ -45,6 +45,7 @@ pub use self::capacity::{Capacity, CapacitySettings};
 pub use self::ensemble::{Ensemble, cluster_id};
 use self::environment::{check_environment, keys_and_variables};
 pub use self::error::ConfigError;
+pub use self::file::MemberFile;
 use self::location::{DataDirSearch, Location};
 pub use self::location::{LocationError, record_location};
 pub use self::members::MemberList;
@@ -103,6 +104,8 @@ pub struct Config {
     pub slow_request: Duration,
     /// `None` for a standalone server.
     pub ensemble: Option<Ensemble>,
+    /// `None` if the members are from flags or from the environment.
+    pub member_file: Option<MemberFile>,
     pub stop_with_stdin: bool,
     /// The data ends with the process.
     pub is_temporary: bool,
@@ -172,6 +175,7 @@ impl Settings {
             Some(path) => file::read(path, &self)?,
             None => file::read_properties(&self)?,
         };
+        let member_file = MemberFile::of(&self);
         let settings = self.or(file);
         // By default, attempts to resolve a host name have no limit, unlike attempts to bind an address: a container's
         // name may get its address late.
@@ -180,7 +184,7 @@ impl Settings {
         let name = |setting: &'static str| {
             keys.iter().find(|(translated, _)| *translated == setting).map_or(setting, |(_, key)| *key)
         };
-        settings.complete().map_err(|error| match error {
+        settings.complete(member_file).map_err(|error| match error {
             ConfigError::Unresolved { setting, address, source, .. } => {
                 ConfigError::Unresolved { setting: name(setting), address, attempts_max, source }
             }
@@ -192,7 +196,7 @@ impl Settings {
     }
 
     /// Adds the defaults, and validates all settings.
-    fn complete(self) -> Result<Config, ConfigError> {
+    fn complete(self, member_file: Option<MemberFile>) -> Result<Config, ConfigError> {
         use quorate_replica::limits;
         const MIB: u64 = 1024 * 1024;
         let tilde_warnings = tilde::check(&self)?;
@@ -308,6 +312,7 @@ impl Settings {
             });
         Ok(Config {
             ensemble,
+            member_file,
             stop_with_stdin: self.stop_with_stdin.unwrap_or(false),
             is_temporary: self.temporary,
             repairs: 0,

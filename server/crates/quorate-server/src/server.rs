@@ -13,7 +13,9 @@ mod peers;
 mod ports;
 mod recorded_addresses;
 mod runtime;
+mod set_aside;
 mod tasks;
+mod unlisted_voters;
 mod untouched;
 mod zookeeper;
 
@@ -99,7 +101,8 @@ impl Server {
         let peers = peer.map(|socket| socket.start(config, &replica, &snapshots, &descriptors, &handles, &tasks));
         let (peers, peer_address) = peers.transpose()?.unzip();
         peers.iter().for_each(|peers| monitor::connect(&handles, peers));
-        tasks.spawn_until_stop(monitor::record(Arc::clone(&handles)));
+        tasks.spawn_until_stop(monitor::record(Arc::clone(&handles), authenticator.clone()));
+        unlisted_voters::start(config, &handles, &tasks);
         let (grpc, grpc_listeners) = grpc.start(config, snapshots, &handles, &authenticator, &ports)?;
         let (zookeeper, zookeeper_listeners) = zookeeper.start(config, &handles, &authenticator, &ports)?;
 

@@ -11,7 +11,7 @@
 //! gen-<n>/start-over.tmp            the other generations are damaged, and have yet to be set aside
 //! damaged-<n>/                      a damaged generation, kept for an operator: see `damaged`
 //! before-recovery-<n>/              a generation and its meta record, replaced by `quorate recover`: see `damaged`
-//! set-aside-<n>/                    a whole data directory, left by `quorate set-aside`; no server reads or removes it
+//! set-aside-<n>/                    a whole data directory, left by `quorate set-aside`; no server changes or removes it
 //! ```
 //! A generation is a log, and snapshots of states within this log. When a server receives a snapshot from the leader,
 //! it builds the next generation beside the current one, and one write of `meta` switches to it. So a crash leaves the

@@ -70,8 +70,12 @@ impl<D: Disk> Storage<D> {
 
     /// The server that owns a directory, read without a lock; `None` if the meta record cannot be read.
     pub fn owner(disk: D) -> Option<(ClusterId, ServerId)> {
-        let meta = meta::read_unlocked(&DataDir::unlocked(disk)).ok()?;
-        Some((meta.cluster_id, meta.server_id))
+        Storage::read_meta(disk).map(|meta| (meta.cluster_id, meta.server_id))
+    }
+
+    /// The meta record of a directory, read without a lock; `None` if it cannot be read.
+    pub fn read_meta(disk: D) -> Option<crate::Meta> {
+        meta::read_unlocked(&DataDir::unlocked(disk)).ok()
     }
 
     /// Gives a directory to another server as if it were empty. To be called only if no client has written to it.

@@ -254,6 +254,8 @@ pub struct Status {
     pub repairs: u32,
     /// The members whose data was last seen to belong to another incarnation of an ensemble with this name.
     pub foreign_members: Vec<ServerId>,
+    /// The servers that this amnesiac server has refused because it knows no address of them. They may have data.
+    pub unknown_peers: Vec<ServerId>,
     /// The foreign members whose data is that from which this server's data was recovered.
     pub old_members: Vec<OldMember>,
     /// Because of this member, the server takes no part in elections until an operator has decided.

@@ -81,6 +81,7 @@ fn call_peer_port(mut choices: Choices<'_>) {
             server_id: 2,
             wanted_server_id: IDENTITY.server.0.into(),
             features: Features::ALL.bits(),
+            incarnation_id: None,
         };
         first.extend(v1::QueryRequest { hello: Some(hello), question: None }.encode_to_vec());
     }

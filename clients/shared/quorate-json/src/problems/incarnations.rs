@@ -1,5 +1,7 @@
 //! The problems of members whose data is from different incarnations: after a recovery, or with a leftover disk.
 
+use std::collections::BTreeSet;
+
 use quorate_client::proto::{self, Recovery, ServerFigures};
 use quorate_client::{Member, MemberState, Membership};
 
@@ -35,7 +37,42 @@ impl Ensemble {
     pub(super) fn of_incarnations(&self) -> Vec<ClusterProblem> {
         let members = self.status.members.iter().map(|member| member.server_id);
         let outnumbered = members.filter(|id| self.is_outnumbered(*id)).map(of_outnumbered);
-        outnumbered.chain(self.of_recovery().or_else(|| self.of_undecided_incarnations())).collect()
+        let undecided = self.of_recovery().or_else(|| self.of_undecided_incarnations());
+        outnumbered.chain(undecided).chain(self.of_unknown_peers()).chain(self.of_second_ensemble()).collect()
+    }
+
+    /// For empty servers that wait, because their settings lack servers that may have data.
+    fn of_unknown_peers(&self) -> Option<ClusterProblem> {
+        let waiting = || self.figures().filter(|(_, figures)| !figures.unknown_peer_ids.is_empty());
+        waiting().next()?;
+        let text = format!(
+            "{} may have data, and cannot connect to the empty disk of {}, which therefore founds no new ensemble: list \
+             all servers in `member` there, and restart. Only if you want a new ensemble with an empty tree, restart a \
+             majority of the voters once with --initialize",
+            name_servers(waiting().flat_map(|(_, figures)| figures.unknown_peer_ids.iter().copied())),
+            name_servers(waiting().map(|(id, _)| id))
+        );
+        Some(problem(Critical, None, "operating/starting.md#three-servers", text))
+    }
+
+    fn of_second_ensemble(&self) -> Option<ClusterProblem> {
+        let outsiders = || self.figures().flat_map(|(_, figures)| figures.foreign_outsider_ids.iter().copied());
+        outsiders().next()?;
+        let text = format!(
+            "there are two ensembles with this name, and clients may write to both: this one, and that of {}. Stop the \
+             one whose data you do not want. On each of its hosts, run `quorate set-aside DATA_DIR`. Then list all \
+             servers in `member` everywhere, and start them. `quorate export` saves the writes that this drops",
+            name_servers(outsiders())
+        );
+        Some(problem(Critical, None, "operating/wrong-data.md#two-ensembles", text))
+    }
+
+    /// Whether the old members that run could elect a leader.
+    fn has_old_majority(&self) -> bool {
+        let old: BTreeSet<u32> = self.undecided_recoveries().map(|recovery| recovery.old_id).collect();
+        let voters = || self.status.members.iter().filter(|member| member.membership != Some(Membership::Observer));
+        let is_back = |member: &&Member| old.contains(&member.server_id) && member.state != MemberState::Unreachable;
+        voters().filter(is_back).count() > voters().count() / 2
     }
 
     /// For old members that wait for the operator.
@@ -55,10 +92,17 @@ impl Ensemble {
             false => "the old members wait for your choice",
             true => "old members of an earlier release would undo that with a majority: start no further one of them",
         };
+        let procedure = match self.has_old_majority() {
+            true => "",
+            false => {
+                ". That stops all writes until a majority of the old voters runs, so start those first; if they are lost, \
+                 stop all servers, and also run `quorate recover DATA_DIR` for the old data with the highest zxid"
+            }
+        };
         let text = format!(
             "the data of {recovered} was recovered at zxid {zxid:#x}, and {state}. To keep the recovered data, \
              set the data of {old} aside, which drops {loss}. To keep the old data, set the data of \
-             {recovered} aside, which drops all writes since the recovery. For either, stop the server, run \
+             {recovered} aside, which drops all writes since the recovery{procedure}. For either, stop the server, run \
              `quorate set-aside DATA_DIR` on its host, and start it again"
         );
         Some(problem(Critical, None, RECOVERY_PAGE, text))

@@ -14,10 +14,14 @@ use quorate_zab::Zab;
 const START_NEW_ENSEMBLE: &str =
     "stop all servers, run `quorate set-aside DATA_DIR` on each host, start them once with --initialize";
 
+/// The settings may be older than the ensemble.
+const LIST_FURTHER_MEMBERS: &str = "if the ensemble has further servers, add them to `member`, and restart. Otherwise";
+
 pub(crate) fn no_leader(zab: &Zab, addresses: &BTreeMap<ServerId, String>) -> Error {
     let members = zab.ensemble().members;
     let founders = zab.awaited_founders().unwrap_or_default();
     let foreign = zab.foreign_members();
+    let unknown = zab.unknown_peers();
     let detail = if let Some(recovered) = zab.defers_to() {
         format!(
             "server {} was recovered, and this server has the data from before: it waits until an operator has chosen \
@@ -30,6 +34,9 @@ pub(crate) fn no_leader(zab: &Zab, addresses: &BTreeMap<ServerId, String>) -> Er
         format!(
             "this server has no leader, and its data is from another founding than that of {foreign}: see `quorate status`"
         )
+    } else if !unknown.is_empty() {
+        let unknown = describe_servers(&unknown, addresses);
+        format!("this server has no data, and its settings lack {unknown}, which may have data: see `quorate status`")
     } else if founders.is_empty() {
         describe_lost_data(&members).unwrap_or_else(|| describe_unreachable(&members, addresses))
     } else {
@@ -79,7 +86,7 @@ fn describe_lost_data(members: &[MemberStatus]) -> Option<String> {
         // A stopped server may have later txns than the survivors.
         ([one], _) => format!("start server {}", one.server),
         ([_, ..], _) => format!("start servers {}", join_ids(&stopped)),
-        ([], []) => format!("{START_NEW_ENSEMBLE}, and `quorate restore` an earlier backup"),
+        ([], []) => format!("{LIST_FURTHER_MEMBERS}, {START_NEW_ENSEMBLE}, and `quorate restore` an earlier backup"),
         ([], [one]) => format!("stop all servers, and `quorate recover` the data directory of server {}", one.server),
         ([], _) => format!(
             "stop all servers, and `quorate recover` the data directory with the right founding and the highest zxid, \
@@ -151,7 +158,8 @@ mod tests {
     #[test]
     fn earlier_backup_is_needed_if_all_voters_have_lost_their_data() {
         let text = describe_lost_data(&[voter(1, true), voter(2, true), voter(3, true)]).unwrap();
-        assert!(text.contains("servers 1, 2 and 3 may lack data: stop all servers, run `quorate set-aside"), "{text}");
+        assert!(text.contains("servers 1, 2 and 3 may lack data: if the ensemble has further servers"), "{text}");
+        assert!(text.contains("Otherwise, stop all servers, run `quorate set-aside"), "{text}");
         let recovery = "with --initialize, and `quorate restore` an earlier backup";
         assert!(text.ends_with(recovery), "{text}");
     }

@@ -54,6 +54,7 @@ impl Replica {
     pub(super) fn delete_unused(&mut self) -> bool {
         let may_delete = self.may_delete();
         if may_delete {
+            self.revocations.extend(&mut self.cx);
             self.tenant_cleanup.delete_data(&mut self.cx);
         }
         let decides = self.cx.agreement.is_established_leader() && takeover::decides(&self.cx);

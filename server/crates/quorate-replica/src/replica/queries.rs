@@ -49,6 +49,11 @@ impl Replica {
         self.cx.agreement.zab.remembered_features()
     }
 
+    #[must_use]
+    pub fn incarnation_id(&self) -> Option<quorate_types::IncarnationId> {
+        self.cx.agreement.zab.lineage().incarnation_id
+    }
+
     /// The servers to connect to at start-up. May include this server.
     #[must_use]
     pub fn members(&self) -> BTreeMap<ServerId, Member> {

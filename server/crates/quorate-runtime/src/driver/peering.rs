@@ -30,6 +30,7 @@ impl Peering {
             if let Some(remembered) = peers.last_features.borrow().clone() {
                 replica.step(Input::Peer(quorate_zab::Input::Recalled(remembered)), now);
             }
+            peers.set_incarnation(replica.incarnation_id());
             peers.carry_out(&mut vec![PeerOutput::MembersChanged(replica.members())]);
         }
         Peering { peers, relocation, relocated_to: None }
@@ -70,6 +71,12 @@ impl Peering {
         let Some(Peers { last_features, .. }) = &self.peers else { return };
         if last_features.borrow().as_ref() != replica.remembered_features() {
             last_features.send_replace(replica.remembered_features().cloned());
+        }
+    }
+
+    pub(crate) fn announce_incarnation(&self, replica: &Replica) {
+        if let Some(peers) = &self.peers {
+            peers.set_incarnation(replica.incarnation_id());
         }
     }
 

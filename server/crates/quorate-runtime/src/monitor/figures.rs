@@ -121,7 +121,7 @@ pub(super) fn of(handles: &Handles, history_ms: u64) -> v1::ServerFigures {
         unsound: status.is_corrupt,
         differs_since_zxid: status.differs_since.map(|zxid| zxid.0),
         repairs: status.repairs,
-        foreign_ids: status.foreign_members.iter().map(|server| server.0.into()).collect(),
+        foreign_ids: ids(&status.foreign_members),
         founding_id: status.incarnation_id.map(|id| id.0),
         last_txn_ms: status.last_txn_ms,
         recoveries: recoveries(handles.published.header().server, &status),
@@ -132,7 +132,16 @@ pub(super) fn of(handles: &Handles, history_ms: u64) -> v1::ServerFigures {
         }),
         files_unrepaired: Some(status.has_unrepaired_files),
         damaged_txn_zxid: status.damaged_record.map(|zxid| zxid.0),
+        unknown_peer_ids: ids(&status.unknown_peers),
+        foreign_outsider_ids: ids(&metrics.drift.foreign_outsiders()),
+        unlisted_voter_ids: ids(&metrics.drift.unlisted_voters()),
+        token_issuers: handles.monitor.tokens.issuers(uptime_ms),
+        expiring_tokens: handles.monitor.tokens.expiring(),
     }
+}
+
+fn ids(servers: &[ServerId]) -> Vec<u32> {
+    servers.iter().map(|server| server.0.into()).collect()
 }
 
 fn recoveries(me: ServerId, status: &Status) -> Vec<v1::Recovery> {

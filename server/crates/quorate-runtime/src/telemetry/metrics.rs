@@ -4,6 +4,7 @@
 
 mod agreement;
 pub mod callers;
+mod drift;
 mod state;
 pub mod tenants;
 mod volume;
@@ -29,6 +30,7 @@ use quorate_zab::{Message, PeerOutput, Plan};
 
 use self::agreement::AgreementMetrics;
 use self::callers::CallerMetrics;
+use self::drift::Drift;
 pub use self::state::Queues;
 use self::state::StateGauges;
 use self::tenants::TenantMetrics;
@@ -89,6 +91,7 @@ pub struct Metrics {
     /// For ZooKeeper's monitoring commands, which can reset them.
     summaries: Mutex<Summaries>,
     state: StateGauges,
+    pub drift: Drift,
     pub files: FileStatuses,
     pub volume: VolumeMetrics,
     /// Unix time of the last backup that a client has reported.
@@ -186,6 +189,7 @@ impl Metrics {
             callers: OnceLock::new(),
             summaries: Mutex::default(),
             state: StateGauges::register(&mut registry),
+            drift: Drift::register(&mut registry),
             volume: VolumeMetrics::register(&mut registry),
             last_backup,
             files,

@@ -16,6 +16,7 @@ impl TroubleLog {
 
     pub(crate) fn update(&mut self, status: Status) {
         self.log_foreign_members(&status);
+        self.log_unknown_peers(&status);
         self.log_memory(&status);
         self.log_files(&status);
         self.log_failed_joins(&status);
@@ -29,8 +30,8 @@ impl TroubleLog {
                 tracing::error!(
                     %server,
                     "this server was recovered, and a member still has the data from before: see `quorate status`. To \
-                     keep that old data and drop all writes since the recovery, stop this server, run {set_aside}, and \
-                     start it again"
+                     keep that old data and drop all writes since the recovery, first start a majority of the old \
+                     voters. Then stop this server, run {set_aside}, and start it again"
                 );
             } else {
                 tracing::error!(
@@ -46,8 +47,18 @@ impl TroubleLog {
             tracing::error!(
                 "server {server} was recovered at zxid {zxid}, and this server has the data from before: it waits for \
                  your choice. To keep the recovered data, stop this server, run {set_aside}, and start it again; \
-                 {loss}. To keep the old data and drop all writes since the recovery, do that for server {server} \
-                 instead, with `quorate set-aside DATA_DIR` on its host"
+                 {loss}. To keep the old data and drop all writes since the recovery, see `quorate status`: that \
+                 needs a majority of the old voters"
+            );
+        }
+    }
+
+    fn log_unknown_peers(&self, status: &Status) {
+        for server in status.unknown_peers.iter().filter(|server| !self.before.unknown_peers.contains(server)) {
+            tracing::warn!(
+                %server,
+                "a server that is missing in `member` tries to connect, and may have data, so this server founds no new \
+                 ensemble. If it finds no leader, list all servers in `member`, and restart it"
             );
         }
     }

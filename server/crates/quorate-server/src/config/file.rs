@@ -3,7 +3,30 @@
 use std::path::{Path, PathBuf};
 
 use super::toml_settings::{TomlError, parse_toml};
-use super::{ConfigError, LocationError, Settings, volumes, zoo_cfg};
+use super::{ConfigError, LocationError, MemberList, Settings, volumes, zoo_cfg};
+
+/// The configuration file from which a server has its members.
+#[derive(Clone, Debug, PartialEq)]
+pub struct MemberFile {
+    path: PathBuf,
+    flags: Box<Settings>,
+}
+
+impl MemberFile {
+    /// Returns `None` unless the `flags` leave the members to a file.
+    pub(super) fn of(flags: &Settings) -> Option<MemberFile> {
+        match (&flags.config, &flags.member) {
+            (Some(path), None) => Some(MemberFile { path: path.clone(), flags: Box::new(flags.clone()) }),
+            _ => None,
+        }
+    }
+
+    /// Returns the members that the next start would have; `None` if the file cannot be used.
+    #[must_use]
+    pub fn read(&self) -> Option<MemberList> {
+        read(&self.path, &self.flags).ok()?.member
+    }
+}
 
 /// Reads a configuration file, in TOML or a `zoo.cfg`, and adds the settings that follow from Java properties. `flags`
 /// has these properties, and the other settings from flags and the environment.

@@ -160,7 +160,7 @@ mod tests {
 
     fn resolve(text: &str) -> Result<super::TakeoverConfig, String> {
         let settings: Settings = parse_toml(text).ok().unwrap();
-        settings.complete().map(|config| config.takeover).map_err(|error| error.to_string())
+        settings.complete(None).map(|config| config.takeover).map_err(|error| error.to_string())
     }
 
     #[test]

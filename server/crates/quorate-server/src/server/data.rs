@@ -9,9 +9,9 @@ use quorate_runtime::durable::{self, RecoverError, Recovered};
 use quorate_storage::{Completeness, InitializeError, MetaError, OpenError, Options, RealDisk, Salt, Storage};
 use quorate_types::{ClusterId, ServerId, Zxid};
 
-use super::StartError;
 use super::disk_limits::DiskLimits;
 use super::ownership::Ownership;
+use super::{StartError, recorded_addresses, set_aside};
 use crate::config::{Config, Ensemble, record_location};
 
 /// Interval of progress reports during recovery.
@@ -89,19 +89,7 @@ fn initialize(config: &Config, disk: RealDisk) -> Result<(), StartError> {
             tracing::info!(data_dir = %path.display(), cluster = %cluster, "data directory initialized");
         }
         Some(ensemble) => {
-            let completeness = match &config.lost_data {
-                _ if ensemble.initialize => Completeness::Complete,
-                None => Completeness::New,
-                Some(lost) => {
-                    tracing::error!(
-                        data_dir = %path.display(),
-                        lost = %lost.display(),
-                        "data directory missing: this server copies the data of the other servers. For an ensemble \
-                         with an empty tree, start a majority of the voters once with --initialize"
-                    );
-                    Completeness::Incomplete
-                }
-            };
+            let completeness = prepare_empty_directory(config, ensemble);
             match Storage::initialize(disk, ensemble.cluster, ensemble.server, completeness, random_salt()?) {
                 Ok(()) if ensemble.initialize => {
                     tracing::info!(
@@ -110,6 +98,7 @@ fn initialize(config: &Config, disk: RealDisk) -> Result<(), StartError> {
                         "data directory initialized for a new ensemble"
                     );
                 }
+                Ok(()) if completeness == Completeness::Incomplete => {}
                 Ok(()) => tracing::info!(
                     data_dir = %path.display(),
                     cluster = %ensemble.cluster,
@@ -129,6 +118,32 @@ fn initialize(config: &Config, disk: RealDisk) -> Result<(), StartError> {
         }
     }
     Ok(())
+}
+
+/// Decides whether a member with an empty directory may found an ensemble. If its data was set aside, it inherits the
+/// members that this data has known.
+fn prepare_empty_directory(config: &Config, ensemble: &Ensemble) -> Completeness {
+    const REMEDY: &str = "For an ensemble with an empty tree, start a majority of the voters once with --initialize";
+    let data_dir = config.data_dir.display();
+    if ensemble.initialize {
+        return Completeness::Complete;
+    }
+    if let Some(lost) = &config.lost_data {
+        let lost = lost.display();
+        tracing::error!(
+            %data_dir, %lost,
+            "data directory missing: this server copies the data of the other servers. {REMEDY}"
+        );
+        return Completeness::Incomplete;
+    }
+    let Some(old_data) = set_aside::find_data_of(ensemble, &config.data_dir) else { return Completeness::New };
+    recorded_addresses::copy_members(&old_data, &config.data_dir);
+    let old_data = old_data.display();
+    tracing::info!(
+        %data_dir, %old_data,
+        "empty data directory: this server copies the data of the other servers, because its own was set aside. {REMEDY}"
+    );
+    Completeness::Incomplete
 }
 
 fn random_salt() -> Result<Salt, StartError> {
@@ -163,6 +178,7 @@ fn open(
         let ensemble = config.ensemble.as_ref();
         quorate_replica::Config {
             founding: ensemble.map_or(defaults.founding, |ensemble| ensemble.founding.clone()),
+            former_members: recorded_addresses::members(&config.data_dir).into_keys().collect(),
             timing: ensemble.map_or(defaults.timing, |ensemble| ensemble.timing),
             history_bytes: config.history_bytes,
             read_timeout_ms: config.read_timeout.as_millis().try_into().unwrap_or(u64::MAX),

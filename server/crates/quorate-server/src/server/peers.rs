@@ -68,12 +68,16 @@ fn transport_config(config: &Config, ensemble: &Ensemble, replica: &Replica, tas
     // The settings may lack members that `reconfig` has added.
     let mut addresses = server_lines::parse_addresses(&replica.published_config().unwrap_or_default());
     addresses.extend(ensemble.members.iter().map(|(server, member)| (server, member.address.clone())));
-    let (last_addresses, last_features, recording) = recorded_addresses::follow(config.data_dir.clone());
+    let (recorded, recording) = recorded_addresses::follow(config.data_dir.clone());
     tasks.spawn_until_stop(recording);
+    let members = replica.members();
+    let mut missing_addresses = recorded.members.borrow().clone();
+    missing_addresses.retain(|server, _| members.contains_key(server) && !addresses.contains_key(server));
     quorate_peers::Config {
-        recorded_addresses: recorded_addresses::update(&config.data_dir, &addresses, replica.members().into_keys()),
-        last_addresses,
-        last_features,
+        recorded_addresses: missing_addresses,
+        last_members: recorded.members,
+        last_addresses: recorded.names,
+        last_features: recorded.features,
         features: if config.enforce_quotas { Features::ALL | Features::QUOTA_ENFORCEMENT } else { Features::ALL },
         ..quorate_peers::Config::new(addresses)
     }

@@ -2,15 +2,15 @@
 //! while no name server answers. The same record has the features of the members, which may be down at the next start.
 //!
 //! A server that is removed from the settings remains a member until the ensemble has adopted the change, and may lead
-//! until then. So each start records the addresses of all members for the next one.
+//! until then. And a server that has lost its data may not find the current members in its settings. So the record
+//! follows the members.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use quorate_peers::{LastAddresses, LastFeatures};
-use quorate_proto::peer::v1::MemberAddress;
+use quorate_peers::{LastAddresses, LastFeatures, LastMembers};
 use quorate_storage::{layout, replace_record};
 use quorate_types::{Features, IncarnationId, ServerId};
 use quorate_zab::RememberedFeatures;
@@ -34,42 +34,56 @@ struct Record {
     names: BTreeMap<String, SocketAddr>,
 }
 
-/// Returns the recorded addresses of the `members` that are missing in `known`, and records all addresses.
-pub(super) fn update(
-    data_dir: &Path,
-    known: &BTreeMap<ServerId, MemberAddress>,
-    members: impl Iterator<Item = ServerId>,
-) -> BTreeMap<ServerId, String> {
-    let before = read(data_dir);
-    let recorded = |server: ServerId| Some((server, before.peers.get(&server.to_string())?.clone()));
-    let missing: BTreeMap<_, _> = members.filter(|server| !known.contains_key(server)).filter_map(recorded).collect();
-    let known = known.iter().map(|(server, address)| (server, &address.peer));
-    let peers = known.chain(&missing).map(|(server, peer)| (server.to_string(), peer.clone()));
-    let peers = peers.chain(before.peers.clone().remove_entry(FEATURES)).collect();
-    write(data_dir, &before, &Record { peers, names: before.names.clone() });
-    missing
+/// The recorded values, whose changes are recorded, too.
+pub(super) struct Recorded {
+    pub(super) members: LastMembers,
+    pub(super) names: LastAddresses,
+    pub(super) features: LastFeatures,
 }
 
-/// Returns the recorded addresses of host names, the recorded features, and a task that records their changes.
-pub(super) fn follow(data_dir: PathBuf) -> (LastAddresses, LastFeatures, impl Future<Output = ()>) {
+/// Returns the members with their peer addresses, as the last run in this directory knew them.
+pub(super) fn members(data_dir: &Path) -> BTreeMap<ServerId, String> {
+    let with_id = |(key, address): (String, String)| Some((ServerId(key.parse().ok()?), address));
+    read(data_dir).peers.into_iter().filter_map(with_id).collect()
+}
+
+/// Copies the addresses from one data directory to another. The features stay behind, with the data that they are about.
+pub(super) fn copy_members(from: &Path, to: &Path) {
+    let mut record = read(from);
+    record.peers.remove(FEATURES);
+    write(to, &record);
+}
+
+/// Returns the recorded values, and a task that records their changes.
+pub(super) fn follow(data_dir: PathBuf) -> (Recorded, impl Future<Output = ()>) {
     let Record { peers, names } = read(&data_dir);
-    let (last_addresses, mut names) = watch::channel(names);
-    let (last_features, mut features) = watch::channel(peers.get(FEATURES).and_then(|text| parse_features(text)));
+    let recorded = Recorded {
+        members: watch::Sender::new(members(&data_dir)),
+        names: watch::Sender::new(names),
+        features: watch::Sender::new(peers.get(FEATURES).and_then(|text| parse_features(text))),
+    };
+    let mut members = recorded.members.subscribe();
+    let mut names = recorded.names.subscribe();
+    let mut features = recorded.features.subscribe();
     let recording = async move {
-        while let Ok(()) = tokio::select! { next = names.changed() => next, next = features.changed() => next } {
-            let (data_dir, names) = (data_dir.clone(), names.borrow_and_update().clone());
-            let features = features.borrow_and_update().as_ref().map(format_features);
-            let record = move || {
-                let before = read(&data_dir);
-                let addresses = before.peers.clone().into_iter().filter(|(key, _)| key != FEATURES);
-                let peers = addresses.chain(features.map(|text| (FEATURES.to_owned(), text))).collect();
-                write(&data_dir, &before, &Record { peers, names });
-            };
+        while let Ok(()) = tokio::select! {
+            next = members.changed() => next,
+            next = names.changed() => next,
+            next = features.changed() => next,
+        } {
+            let mut record = Record { peers: BTreeMap::new(), names: names.borrow_and_update().clone() };
+            for (server, address) in &*members.borrow_and_update() {
+                record.peers.insert(server.to_string(), address.clone());
+            }
+            if let Some(features) = &*features.borrow_and_update() {
+                record.peers.insert(FEATURES.to_owned(), format_features(features));
+            }
+            let data_dir = data_dir.clone();
             // A panic is logged, and the next change is recorded again.
-            let _ = tokio::task::spawn_blocking(record).await;
+            let _ = tokio::task::spawn_blocking(move || write(&data_dir, &record)).await;
         }
     };
-    (last_addresses, last_features, recording)
+    (recorded, recording)
 }
 
 /// The format is `FEATURES/MEMBER,../INCARNATION`, in decimal. The last part is empty for a history without an id.
@@ -98,9 +112,9 @@ fn read(data_dir: &Path) -> Record {
     toml::from_str(&text).unwrap_or_default()
 }
 
-fn write(data_dir: &Path, before: &Record, record: &Record) {
+fn write(data_dir: &Path, record: &Record) {
     let replace = |text: String| replace_record(&data_dir.join(FILE), text.as_bytes());
-    if record != before
+    if *record != read(data_dir)
         && let Err(error) = toml::to_string(record).map_err(io::Error::other).and_then(replace)
     {
         tracing::warn!(%error, "cannot record the addresses and features of the other servers in the data directory");
@@ -111,51 +125,62 @@ fn write(data_dir: &Path, before: &Record, record: &Record) {
 mod tests {
     use super::*;
 
-    #[tokio::test]
+    /// Runs a server that makes these changes, and returns what the next start finds.
+    async fn run(data_dir: &Path, change: impl FnOnce(&Recorded)) -> Recorded {
+        let (recorded, recording) = follow(data_dir.to_owned());
+        change(&recorded);
+        // The task never ends while the values can change.
+        let _ = tokio::time::timeout(std::time::Duration::from_secs(3_600), recording).await;
+        follow(data_dir.to_owned()).0
+    }
+
+    fn addresses(ids: &[u8]) -> BTreeMap<ServerId, String> {
+        ids.iter().map(|id| (ServerId(*id), format!("host:{id}"))).collect()
+    }
+
+    fn remembered(members: &[u8], incarnation_id: Option<IncarnationId>) -> Option<RememberedFeatures> {
+        let members = members.iter().copied().map(ServerId).collect();
+        Some(RememberedFeatures { features: Features::ALL, members, incarnation_id })
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn addresses_of_names_outlast_starts_with_other_members() {
         let dir = tempfile::tempdir().unwrap();
         let names = BTreeMap::from([("host:2".to_owned(), SocketAddr::from(([192, 0, 2, 2], 2)))]);
-        let (last, _features, recording) = follow(dir.path().to_owned());
-        last.send_replace(names.clone());
-        drop(last);
-        recording.await;
-        update(dir.path(), &[(ServerId(3), MemberAddress::default())].into(), [].into_iter());
-        assert_eq!(*follow(dir.path().to_owned()).0.borrow(), names);
+        run(dir.path(), |last| drop(last.names.send_replace(names.clone()))).await;
+        let found = run(dir.path(), |last| drop(last.members.send_replace(addresses(&[3])))).await;
+        assert_eq!(*found.names.borrow(), names);
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn features_outlast_starts_until_they_are_forgotten() {
         let dir = tempfile::tempdir().unwrap();
-        let remembered = |members: &[u8], incarnation_id| {
-            let members = members.iter().copied().map(ServerId).collect();
-            Some(RememberedFeatures { features: Features::ALL, members, incarnation_id })
-        };
         for features in [remembered(&[2, 255], Some(IncarnationId(u64::MAX))), remembered(&[], None), None] {
-            let (_addresses, last, recording) = follow(dir.path().to_owned());
-            last.send_replace(features.clone());
-            drop(last);
-            recording.await;
-            update(dir.path(), &[(ServerId(3), MemberAddress::default())].into(), [].into_iter());
-            assert_eq!(*follow(dir.path().to_owned()).1.borrow(), features);
+            run(dir.path(), |last| drop(last.features.send_replace(features.clone()))).await;
+            let found = run(dir.path(), |last| drop(last.members.send_replace(addresses(&[3])))).await;
+            assert_eq!(*found.features.borrow(), features);
         }
     }
 
-    #[test]
-    fn address_is_recorded_until_the_server_is_no_member() {
+    #[tokio::test(start_paused = true)]
+    async fn address_is_recorded_until_the_server_is_no_member() {
         let dir = tempfile::tempdir().unwrap();
-        let start = |listed: &[u8], members: &[u8]| -> Vec<(u8, String)> {
-            let address = |id: u8| MemberAddress { peer: format!("host:{id}"), ..MemberAddress::default() };
-            let known = listed.iter().map(|id| (ServerId(*id), address(*id))).collect();
-            let recorded = update(dir.path(), &known, members.iter().map(|id| ServerId(*id)));
-            recorded.into_iter().map(|(server, peer)| (server.0, peer)).collect()
-        };
-        assert_eq!(start(&[1, 2, 3], &[1, 2, 3]), []);
-        for _ in 0..2 {
-            assert_eq!(start(&[1, 2], &[1, 2, 3]), [(3, "host:3".to_owned())]);
+        for ids in [&[1, 2, 3][..], &[1, 2]] {
+            run(dir.path(), |last| drop(last.members.send_replace(addresses(ids)))).await;
+            assert_eq!(members(dir.path()), addresses(ids));
         }
-        assert_eq!(start(&[1, 2], &[1, 2]), []);
-        assert_eq!(start(&[1, 2], &[1, 2, 3]), []);
         fs::write(dir.path().join(FILE), "peers = 7").unwrap();
-        assert_eq!(start(&[1, 2], &[1, 2, 3]), []);
+        assert_eq!(members(dir.path()), addresses(&[]));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn copy_has_the_members_without_their_features() {
+        let [from, to] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        run(from.path(), |last| drop(last.members.send_replace(addresses(&[1, 5])))).await;
+        run(from.path(), |last| drop(last.features.send_replace(remembered(&[5], None)))).await;
+        copy_members(from.path(), to.path());
+        let (found, _) = follow(to.path().to_owned());
+        assert_eq!(*found.members.borrow(), addresses(&[1, 5]));
+        assert_eq!(*found.features.borrow(), None);
     }
 }
