@@ -8,6 +8,7 @@ mod configuration;
 mod ensemble_directory;
 mod host;
 mod host_directory;
+mod issuer;
 mod new_files;
 mod next_steps;
 mod operator_directory;
@@ -27,6 +28,7 @@ use self::configuration::Configuration;
 pub(crate) use self::ensemble_directory::{EnsembleDirectory, Keys};
 pub(crate) use self::host::Host;
 pub(crate) use self::host_directory::HostDirectory;
+use self::issuer::Issuer;
 pub(crate) use self::operator_directory::{OperatorDirectory, User};
 
 /// Default of `--dir`.
@@ -37,8 +39,10 @@ Examples:
   quorate init a.example b.example c.example
   quorate init 10.0.0.1 10.0.0.2 10.0.0.3 --alt-name quorate.example
   quorate init --add d.example      files for one more server
+  quorate init --remove a.example   files for one server less
   quorate init --renew              new certificates for all hosts
   quorate init --renew b.example --new-key    for a host that has lost its key
+  quorate init --new-token-key local          if local.key was stolen or lost
 
 Each host gets a directory with its configuration, its certificate and its key.
 The directory `operator` has the keys of the CA and for tokens. The command
@@ -64,7 +68,7 @@ pub(crate) struct Init {
 
     /// Name of the ensemble; servers of other ensembles are refused [default: a random one]
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
-    #[arg(conflicts_with_all = ["add", "renew"])]
+    #[arg(conflicts_with_all = ["add", "remove", "renew", "new_token_key"])]
     cluster_name: Option<String>,
 
     /// Further name or address in the certificates, such as that of a load balancer; may be repeated
@@ -75,6 +79,10 @@ pub(crate) struct Init {
     #[arg(long, value_name = "HOST", conflicts_with_all = ["hosts", "renew"])]
     add: Option<Host>,
 
+    /// Take a host out of the files of the others
+    #[arg(long, value_name = "HOST", conflicts_with_all = ["hosts", "alt_names", "add", "renew"])]
+    remove: Option<Host>,
+
     /// Replace the certificates of the hosts, by default of all, and keep the old ones beside them
     #[arg(long)]
     renew: bool,
@@ -82,6 +90,10 @@ pub(crate) struct Init {
     /// With --renew: also replace the keys of the hosts
     #[arg(long, requires = "renew")]
     new_key: bool,
+
+    /// Replace the key that signs the tokens of this issuer; adds the issuer if the auth files lack it
+    #[arg(long, value_name = "ISSUER", conflicts_with_all = ["hosts", "alt_names", "add", "remove", "renew"])]
+    new_token_key: Option<Issuer>,
 }
 
 impl Init {
@@ -96,11 +108,18 @@ impl Init {
     fn write_and_print(&self) -> Result<(), Failure> {
         host::check_list(&self.hosts).map_err(Failure::Usage)?;
         let directory = EnsembleDirectory::at(&self.dir);
-        let written = match &self.add {
-            Some(host) => self.add_host(&directory, host),
-            None if self.renew => self.renew_certificates(&directory),
-            None if self.hosts.is_empty() => return Err(Failure::Usage(NO_HOSTS.to_owned())),
-            None => self.create(&directory),
+        let written = if let Some(host) = &self.add {
+            directory.add(host, &self.alt_names).map(|added| next_steps::after_addition(&directory, host, &added))
+        } else if let Some(host) = &self.remove {
+            directory.remove(host).map(|change| next_steps::after_removal(&directory, host, &change))
+        } else if let Some(issuer) = self.new_token_key {
+            directory.replace_token_key(issuer).map(|new| next_steps::after_new_token_key(&directory, &new))
+        } else if self.renew {
+            self.renew_certificates(&directory)
+        } else if self.hosts.is_empty() {
+            return Err(Failure::Usage(NO_HOSTS.to_owned()));
+        } else {
+            self.create(&directory)
         };
         let steps = written.map_err(|error| Failure::Other(format!("{error:#}")))?;
         io::stdout().write_all(steps.as_bytes()).map_err(|error| Failure::io("cannot print the next steps", &error))
@@ -133,11 +152,6 @@ impl Init {
             ));
         }
         Ok(next_steps::after_creation(directory, &self.hosts))
-    }
-
-    fn add_host(&self, directory: &EnsembleDirectory, host: &Host) -> anyhow::Result<String> {
-        let added = directory.add(host, &self.alt_names)?;
-        Ok(next_steps::after_addition(directory, host, &added))
     }
 
     fn renew_certificates(&self, directory: &EnsembleDirectory) -> anyhow::Result<String> {

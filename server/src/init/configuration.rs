@@ -64,7 +64,19 @@ impl Configuration {
         lines.iter().filter_map(member).collect()
     }
 
-    pub(super) fn add_member(&mut self, id: ServerId, address: &str) {
+    /// Keeps the lines that are right, with their comments.
+    pub(super) fn set_members(&mut self, members: &BTreeMap<ServerId, String>) {
+        let before = self.members();
+        let lines = self.0["member"].as_table_like_mut().expect("each configuration has members");
+        for id in before.keys().filter(|id| !members.contains_key(id)) {
+            lines.remove(&id.to_string());
+        }
+        for (id, address) in members.iter().filter(|(id, _)| !before.contains_key(id)) {
+            self.add_member(*id, address);
+        }
+    }
+
+    fn add_member(&mut self, id: ServerId, address: &str) {
         self.0["member"][id.to_string()] = value(address);
     }
 

@@ -1,42 +1,36 @@
 //! `EnsembleDirectory`: the directory with the files of all hosts and of the operator.
 //!
 //! ```text
-//! hosts/a.example/   quorate.toml  server.pem  server.key  ca.pem  auth.toml  local.pub
+//! hosts/a.example/   quorate.toml  server.pem  server.key  ca.pem  auth.toml  local.pub  services.pub
 //! hosts/b.example/   ..
-//! operator/          ca.pem  ca.key  local.key  local.pub  settings.sh
+//! operator/          ca.pem  ca.key  local.key  local.pub  services.key  services.pub  settings.sh
+//! removed/3/         the former directory of server 3
 //! ```
 //!
 //! Invariant: no file is lost, and a failure leaves no half result. So all new files are first written to a temporary
 //! directory inside this one, and only then moved to their places. The files themselves are the only record of the
 //! ensemble, because the user may edit them.
 
-use std::collections::BTreeMap;
+mod members;
+mod token_keys;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-use anyhow::{Context as _, bail, ensure};
-use quorate_types::ServerId;
+use anyhow::{Context as _, ensure};
 use tempfile::TempDir;
 
+pub(super) use self::members::{Added, MemberChange};
+pub(super) use self::token_keys::NewTokenKey;
 use super::authority::{self, HostCertificate};
-use super::configuration::Configuration;
-use super::host::{self, Host};
+use super::host::Host;
 use super::host_directory::HostDirectory;
 use super::new_files;
 use super::operator_directory::OperatorDirectory;
 use super::replacement::{self, Replacement};
 
 pub(crate) struct EnsembleDirectory(PathBuf);
-
-/// A host that was added.
-pub(super) struct Added {
-    pub(super) id: ServerId,
-    /// Its address for the other servers.
-    pub(super) peer_address: String,
-    /// The host whose configuration and auth file it has got.
-    pub(super) model: Host,
-}
 
 /// A certificate that was replaced.
 pub(crate) struct Renewed {
@@ -158,71 +152,6 @@ impl EnsembleDirectory {
             let _ = fs::rename(self.operator().path(), operator.path());
         }
         moved
-    }
-
-    /// Writes the files of one more host. It gets the next id, the settings of the newest host, and the alternative
-    /// names that all hosts have.
-    pub(super) fn add(&self, host: &Host, alt_names: &[Host]) -> anyhow::Result<Added> {
-        let _lock = self.lock()?;
-        let hosts = self.hosts()?;
-        let target = self.host(host);
-        ensure!(
-            target.path().symlink_metadata().is_err(),
-            "{} exists already. For a new certificate, use --renew {host}. If the host has lost its key, add --new-key",
-            target.path().display()
-        );
-        if let Err(reason) = host::check_list(&with_host(host, &hosts)) {
-            bail!(reason);
-        }
-        let authority = self.operator().authority()?;
-        let (model, mut configuration, members) = self.read_configurations(&hosts)?;
-        for (id, address) in &members {
-            ensure!(
-                !address.starts_with(&format!("{}:", host.in_url())),
-                "{host} is the host of server {id} already: copy its files back to {}. If that server was removed, \
-                 delete the line `member.{id}` from the files of all hosts here",
-                target.path().display()
-            );
-        }
-        let last_id = members.keys().next_back().map_or(0, |id| id.0);
-        let id = ServerId(last_id.checked_add(1).context("there is no id after that of server 255")?);
-        let peer_address = host.with_port(configuration.peer_port());
-        for (id, address) in &members {
-            configuration.add_member(*id, address);
-        }
-        configuration.add_member(id, &peer_address);
-        let mut names = with_host(host, alt_names);
-        names.extend(self.shared_alt_names(&hosts)?);
-
-        let (_temporary, staged) = self.stage()?;
-        let directory = staged.host(host);
-        directory.create(&names, &authority, &self.operator())?;
-        directory.copy_auth_file(&self.host(&model))?;
-        directory.write_configuration(&configuration.for_server(id, host))?;
-        move_into_place(directory.path(), target.path())?;
-        Ok(Added { id, peer_address, model })
-    }
-
-    /// Returns the newest of the hosts and its configuration, and the members that any of the hosts lists.
-    fn read_configurations(&self, hosts: &[Host]) -> anyhow::Result<(Host, Configuration, BTreeMap<ServerId, String>)> {
-        let mut configurations = Vec::new();
-        for host in hosts {
-            configurations.push((host, Configuration::read(&self.host(host).configuration())?));
-        }
-        configurations.sort_by_key(|(_, configuration)| configuration.server_id());
-        let members = configurations.iter().flat_map(|(_, configuration)| configuration.members()).collect();
-        let (newest, configuration) = configurations.pop().expect("there is at least one host");
-        Ok((newest.clone(), configuration, members))
-    }
-
-    /// Returns the names that the certificates of all hosts have, besides the names of the hosts themselves.
-    fn shared_alt_names(&self, hosts: &[Host]) -> anyhow::Result<Vec<Host>> {
-        let mut lists = Vec::new();
-        for host in hosts {
-            lists.push(HostCertificate::read(&self.host(host).certificate())?.names);
-        }
-        let is_shared = |name: &&Host| !hosts.contains(name) && lists.iter().all(|names| names.contains(name));
-        Ok(lists[0].iter().filter(is_shared).cloned().collect())
     }
 
     /// Replaces the certificates of these hosts. A new certificate has the names of the old one.

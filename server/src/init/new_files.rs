@@ -23,9 +23,14 @@ pub(super) fn copy(from: &Path, to: &Path) -> anyhow::Result<()> {
 
 /// Copies a file that may be a secret.
 pub(super) fn copy_with_mode(from: &Path, to: &Path) -> anyhow::Result<()> {
-    let cannot_read = || format!("cannot read {}", from.display());
-    let mode = std::fs::metadata(from).with_context(cannot_read)?.mode();
-    write(to, &std::fs::read(from).with_context(cannot_read)?, mode)
+    let content = std::fs::read(from).with_context(|| format!("cannot read {}", from.display()))?;
+    write_like(from, to, content)
+}
+
+/// Writes the next version of the file `old`, with its permissions.
+pub(super) fn write_like(old: &Path, path: &Path, content: impl AsRef<[u8]>) -> anyhow::Result<()> {
+    let mode = std::fs::metadata(old).with_context(|| format!("cannot read {}", old.display()))?.mode();
+    write(path, content.as_ref(), mode)
 }
 
 pub(super) fn create_private_directory(path: &Path) -> anyhow::Result<()> {

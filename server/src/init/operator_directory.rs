@@ -9,14 +9,13 @@ use quorate_auth::TokenRequest;
 use quorate_server::config::{quote, quote_absolute};
 
 use super::authority::Authority;
+use super::issuer::Issuer;
 use super::new_files;
 
 pub(super) const CA_CERTIFICATE: &str = "ca.pem";
 
-/// The name of the key for tokens, which is also that of their issuer in the auth file.
-const ISSUER: &str = "local";
-const TOKEN_KEY: &str = "local.key";
-pub(super) const PUBLIC_TOKEN_KEY: &str = "local.pub";
+/// Begins the line of the settings with the addresses of the servers.
+const SERVERS_LINE: &str = "QUORATE_SERVER=";
 
 /// The default of `quorate token mint`.
 const TOKEN_LIFETIME: Duration = Duration::from_secs(60 * 60);
@@ -57,24 +56,42 @@ impl OperatorDirectory {
         self.0.join("ca.key")
     }
 
-    pub(super) fn token_key(&self) -> PathBuf {
-        self.0.join(TOKEN_KEY)
+    pub(super) fn token_key(&self, issuer: Issuer) -> PathBuf {
+        self.0.join(issuer.private_key_name())
     }
 
-    pub(super) fn public_token_key(&self) -> PathBuf {
-        self.0.join(PUBLIC_TOKEN_KEY)
+    pub(super) fn public_token_key(&self, issuer: Issuer) -> PathBuf {
+        self.0.join(issuer.public_key_name())
     }
 
     pub(super) fn settings_file(&self) -> PathBuf {
         self.0.join("settings.sh")
     }
 
-    /// Creates the directory, with a new CA and a new key for tokens.
+    /// Creates the directory, with a new CA and new keys for tokens.
     pub(super) fn create(&self) -> anyhow::Result<Authority> {
         new_files::create_private_directory(&self.0)?;
         let authority = Authority::create(&self.ca_certificate(), &self.ca_key())?;
-        quorate_auth::generate_key(&self.0.join(ISSUER)).map_err(|error| anyhow!(error))?;
+        for issuer in Issuer::INITIAL {
+            self.generate_token_key(issuer)?;
+        }
         Ok(authority)
+    }
+
+    pub(super) fn generate_token_key(&self, issuer: Issuer) -> anyhow::Result<()> {
+        quorate_auth::generate_key(&self.0.join(issuer.to_string())).map(drop).map_err(|error| anyhow!(error))
+    }
+
+    /// Returns the settings with the addresses `after` in place of some of `before`. Returns `None` if the user has
+    /// deleted the settings, or has put other addresses there.
+    pub(super) fn settings_with_servers(&self, before: &[String], after: &[String]) -> Option<String> {
+        let text = quorate_text::read_to_string(self.settings_file()).ok()?;
+        let line = text.lines().find(|line| line.starts_with(SERVERS_LINE))?;
+        let mut urls = line[SERVERS_LINE.len()..].trim_matches('\'').split(',');
+        if !urls.all(|url| before.iter().any(|known| known == url)) {
+            return None;
+        }
+        Some(text.replacen(line, &format!("{SERVERS_LINE}{}", quote(&after.join(","))), 1))
     }
 
     pub(super) fn authority(&self) -> anyhow::Result<Authority> {
@@ -92,7 +109,7 @@ impl OperatorDirectory {
             audience: None,
             lifetime: TOKEN_LIFETIME,
         };
-        quorate_auth::mint(&self.token_key(), &request).map_err(|error| anyhow!(error))
+        quorate_auth::mint(&self.token_key(Issuer::Local), &request).map_err(|error| anyhow!(error))
     }
 
     /// Returns a script for a POSIX shell that sets the variables of the command line and the client libraries. It has
@@ -109,6 +126,7 @@ impl OperatorDirectory {
             }
         };
         let keys = quote_absolute(&self.0);
+        let token_key = Issuer::Local.private_key_name();
         let servers = quote(&grpc_urls.join(","));
         format!(
             r#"# Settings of the command line and the client libraries for {name}.
@@ -119,9 +137,9 @@ quorate_keys={keys}
 
 unset QUORATE_TOKEN_FILE QUORATE_PASSWORD_FILE QUORATE_TENANT QUORATE_CERT QUORATE_KEY QUORATE_SERVER_NAME
 export QUORATE_SERVER QUORATE_CA QUORATE_TOKEN
-QUORATE_SERVER={servers}
+{SERVERS_LINE}{servers}
 QUORATE_CA="$quorate_keys/{CA_CERTIFICATE}"
-QUORATE_TOKEN=$(quorate token mint --key "$quorate_keys/{TOKEN_KEY}" \
+QUORATE_TOKEN=$(quorate token mint --key "$quorate_keys/{token_key}" \
     {options})
 "#
         )

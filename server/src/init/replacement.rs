@@ -1,4 +1,4 @@
-//! `Replacement`: puts a new file in the place of another one, and keeps the old content beside it.
+//! `Replacement`: puts a new file in the place of another one, and can put the old content back.
 //!
 //! Invariant: at every moment, the place has a whole file if it had one before.
 
@@ -13,16 +13,22 @@ pub(super) struct Replacement {
     /// On the same file system as `place`.
     new_file: PathBuf,
     place: PathBuf,
-    /// Gets the old content, if there is any: the first free name of `NAME.old-1`, `NAME.old-2` and so on.
+    /// Gets the old content, if there is any.
     pub(super) old_file: PathBuf,
 }
 
 impl Replacement {
+    /// Keeps the old content under the first free name of `NAME.old-1`, `NAME.old-2` and so on.
     pub(super) fn new(new_file: PathBuf, place: PathBuf) -> Replacement {
         let mut names = (1_u64..).map(|number| place.with_added_extension(format!("old-{number}")));
         let old_file = names.find(|name| name.symlink_metadata().is_err());
         let old_file = old_file.expect("a directory has a limited number of files");
         Replacement { new_file, place, old_file }
+    }
+
+    /// Keeps the old content only beside the new file, so that it does not travel to a host.
+    pub(super) fn without_copy(new_file: PathBuf, place: PathBuf) -> Replacement {
+        Replacement { old_file: new_file.with_added_extension("old"), new_file, place }
     }
 
     fn apply(&self) -> anyhow::Result<()> {
