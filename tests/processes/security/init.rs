@@ -2,5 +2,9 @@
 
 mod dev_cluster;
 mod files;
+mod founding;
+mod long_lived;
+mod procedures;
+mod site;
 mod steps;
 mod terminal;

@@ -33,14 +33,14 @@ fn each_host_has_its_own_key_and_no_secret_of_others() {
         let files = terminal.run(&format!("cd e/hosts/{host} && stat -c '%n %a' . * | xargs; cd - > /dev/null"));
         assert_eq!(
             files,
-            ". 700 auth.toml 644 ca.pem 644 local.pub 644 quorate.toml 644 server.key 600 server.pem 644"
+            ". 700 auth.toml 644 ca.pem 644 local.pub 644 quorate.toml 644 server.key 600 server.pem 644 services.pub 644"
         );
         assert!(terminal.run(&format!("openssl x509 -text -in e/hosts/{host}/server.pem")).contains("P-256"));
         terminal.run(&format!("grep -x 'server_id = {}' e/hosts/{host}/quorate.toml", index + 1));
     }
-    assert_eq!(terminal.run("cksum e/hosts/*/server.key e/operator/*.key | cut -d ' ' -f 1 | sort -u | wc -l"), "7");
+    assert_eq!(terminal.run("cksum e/hosts/*/server.key e/operator/*.key | cut -d ' ' -f 1 | sort -u | wc -l"), "8");
     let secrets = terminal.run("grep -rl 'PRIVATE KEY' e/operator | sort | xargs stat -c '%n %a' e/operator | xargs");
-    assert_eq!(secrets, "e/operator 700 e/operator/ca.key 600 e/operator/local.key 600");
+    assert_eq!(secrets, "e/operator 700 e/operator/ca.key 600 e/operator/local.key 600 e/operator/services.key 600");
     terminal.run(r#"grep -Fx 'member.3 = "[fd00::3]:7182"' e/hosts/operator/quorate.toml"#);
     terminal.run(r#"grep -Fx 'grpc = "[::]:7181"' e/hosts/fd00::3/quorate.toml"#);
     assert_eq!(terminal.run("ls -A e | xargs"), "hosts operator");
@@ -82,7 +82,7 @@ fn wrong_names_and_failures_leave_nothing() {
         assert_eq!(terminal.run("ls -A"), "", "{arguments}");
     }
     // The limit is reached only by the largest files, which are written last.
-    let with_small_files = "trap '' XFSZ; prlimit --fsize=900";
+    let with_small_files = "trap '' XFSZ; prlimit --fsize=1000";
     terminal.run_failing(&format!("({with_small_files} quorate init --dir new/e a b c)"), 1, "quorate.toml");
     assert_eq!(terminal.run("ls -A"), "");
 
@@ -90,6 +90,10 @@ fn wrong_names_and_failures_leave_nothing() {
     let before = terminal.run(STATE);
     terminal.run_failing("quorate init --dir e x y z", 1, "--add HOST");
     terminal.run_failing("quorate init --dir e --add B", 1, "exists already");
+    terminal.run_failing("quorate init --dir e --remove x", 1, "is no host of this ensemble");
+    terminal.run_failing("quorate init --dir other --remove a", 1, "is the last host");
+    terminal.run_failing(&format!("({with_small_files} quorate init --dir e --remove a)"), 1, "quorate.toml");
+    terminal.run_failing(&format!("({with_small_files} quorate init --dir e --new-token-key backups)"), 1, "auth.toml");
     terminal.run_failing("quorate init --dir e --renew a x", 1, "--add x");
     terminal.run_failing(&format!("({with_small_files} quorate init --dir e --add d)"), 1, "quorate.toml");
     assert_eq!(terminal.run(STATE), before);
@@ -112,7 +116,7 @@ fn wrong_names_and_failures_leave_nothing() {
 }
 
 #[test]
-fn added_host_takes_over_edits_and_changes_no_file() {
+fn added_host_takes_over_edits_and_changes_only_the_lists_of_servers() {
     let (_dir, mut terminal) = terminal();
     terminal.run("quorate init --dir e a b c --alt-name lb && quorate init --dir e --renew c --alt-name 10.0.0.3");
     let edits = "s/0.0.0.0:7180/10.0.0.3:8443/; s/0.0.0.0:7183/127.0.0.1:7183/";
@@ -120,9 +124,11 @@ fn added_host_takes_over_edits_and_changes_no_file() {
         "sed -i '{edits}' e/hosts/c/quorate.toml && echo 'log = \"warn\" # ours' >> e/hosts/c/quorate.toml"
     ));
     terminal.run("echo '# ours' >> e/hosts/c/auth.toml && cp -a e/hosts/a e/hosts/a.bak");
-    let before = terminal.run(STATE);
+    terminal.run("cp -a e first");
     terminal.run("quorate init --dir e --add d & quorate init --dir e --add f; wait");
-    assert_eq!(terminal.run(&format!("{STATE} | grep -v 'hosts/[df]'")), before);
+    let changes =
+        terminal.run("diff -r first e | grep -v '^[0-9d-]' | cut -c 1-16 | sed 's/ = .*//' | sort | uniq -c | xargs");
+    assert_eq!(changes, "1 < QUORATE_SERVER 1 > QUORATE_SERVER 3 > member.4 3 > member.5 2 Only in e/hosts:");
     assert_eq!(
         terminal.run("grep -h ^server_id e/hosts/[df]/quorate.toml | sort | xargs"),
         "server_id = 4 server_id = 5"
@@ -138,6 +144,35 @@ fn added_host_takes_over_edits_and_changes_no_file() {
         assert!(verify(&mut terminal, host, host) && verify(&mut terminal, host, "lb"));
         assert!(!verify(&mut terminal, host, "10.0.0.3"));
     }
+}
+
+#[test]
+fn removed_host_leaves_all_files_and_its_id_is_not_used_again() {
+    let (_dir, mut terminal) = terminal();
+    terminal.run("quorate init --dir e a b c d && rm -r e/hosts/d");
+    terminal.run("quorate init --dir e --remove d && quorate init --dir e --remove c && quorate init --dir e --add c");
+    for host in ["a", "b", "c"] {
+        let ids = terminal.run(&format!("grep -o '^member.[0-9]' e/hosts/{host}/quorate.toml | xargs"));
+        assert_eq!(ids, "member.1 member.2 member.5");
+    }
+    terminal.run("grep -x 'server_id = 3' e/removed/3/quorate.toml");
+    let servers = ". e/operator/settings.sh && echo $QUORATE_SERVER";
+    assert_eq!(terminal.run(servers), "https://a:7181,https://b:7181,https://c:7181");
+    terminal.run("sed -i 's|^QUORATE_SERVER=.*|QUORATE_SERVER=https://lb|' e/operator/settings.sh");
+    terminal.run("quorate init --dir e --remove a");
+    assert_eq!(terminal.run(servers), "https://lb");
+}
+
+#[test]
+fn key_of_services_signs_only_for_the_znodes_of_a_tenant() {
+    let (_dir, mut terminal) = terminal();
+    terminal.run("quorate init --dir e a");
+    let mint = "quorate token mint --key e/operator/services.key --auth e/hosts/a/auth.toml --subject x --ttl 365d";
+    terminal.run_failing(mint, 1, "names no tenant");
+    terminal.run_failing(&format!("{mint} --scope super,cluster:backup"), 1, "names no tenant");
+    let inspect = "quorate token inspect --auth e/hosts/a/auth.toml --output json";
+    let proof = terminal.run(&format!("{mint} --tenant shop --scope super,tenant:admin,znode:read | {inspect}"));
+    assert!(proof.contains(r#""scopes":["znode:read"]"#), "{proof}");
 }
 
 #[test]

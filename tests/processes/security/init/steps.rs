@@ -1,83 +1,16 @@
 //! The steps that `quorate init` prints, and those of the manual, typed as they stand: on several hosts, with the paths
 //! and the user of the Debian package.
 
-use quorate_tests::harness::{Server, enter_own_network};
-use regex::Regex;
-use tempfile::TempDir;
+use quorate_tests::harness::enter_own_network;
 
-use super::terminal::{Terminal, commands_in};
-
-const FOUNDERS: [&str; 3] = ["a.example", "b.example", "c.example"];
+use super::site::{BECOME_OPERATOR, FOUNDERS, Site, commands_of_page, section};
 
 const MINT: &str = "quorate token mint --key quorate-ensemble/operator/local.key";
-const BECOME_OPERATOR: &str = ". quorate-ensemble/operator/settings.sh";
 
-/// The operator's machine, in an empty directory, and hosts on which nothing runs yet.
-struct Site {
-    terminal: Terminal,
-    _dir: TempDir,
-}
+const INIT: &str = include_str!("../../../../docs/operating/init.md");
+const PRODUCTION: &str = include_str!("../../../../docs/operating/production.md");
 
 impl Site {
-    fn new() -> Site {
-        let dir = tempfile::tempdir().unwrap();
-        let mut terminal = Terminal::open("bash", dir.path());
-        terminal.run(include_str!("hosts.sh"));
-        terminal.run("create_hosts");
-        Site { terminal, _dir: dir }
-    }
-
-    fn run_on(&mut self, hosts: &[&str], command: &str) {
-        for host in hosts {
-            self.terminal.run(&format!("on {host} '{command}'"));
-        }
-    }
-
-    fn wait_until_ready(&mut self, hosts: &[&str]) {
-        for host in hosts {
-            self.terminal
-                .wait_for(&format!("curl -sf http://{host}:7183/readyz || ! tail .machines/*/var/log/journal"));
-        }
-    }
-
-    /// Runs a command of `quorate init` for these hosts, and then the steps that it prints. Returns the number of
-    /// commands besides those that copy files and start servers.
-    fn follow(&mut self, init: &str, hosts: &[&str]) -> usize {
-        self.follow_where(init, hosts, |_| true)
-    }
-
-    /// Like `follow`, but only with the steps whose text applies.
-    fn follow_where(&mut self, init: &str, hosts: &[&str], applies: impl Fn(&str) -> bool) -> usize {
-        let instructions = self.terminal.run(init);
-        assert_eq!(Server::find_secret(&instructions), None);
-        let mut count = 1;
-        for (text, command) in commands_in(&instructions).into_iter().filter(|(text, _)| applies(text)) {
-            if ["On each host", "On the host", "On a new machine"].iter().any(|place| text.contains(place)) {
-                self.run_on(hosts, &command);
-                continue;
-            }
-            if text.contains("When all servers run") || text.contains("is up to date") {
-                self.wait_until_ready(hosts);
-            }
-            let printed = self.terminal.run(&command);
-            assert!(!printed.contains("warning") && !printed.contains("quorate:"), "{command}: {printed}");
-            count += usize::from(!command.starts_with("scp "));
-        }
-        count
-    }
-
-    /// Runs the commands in a part of the manual. Those with `sudo` are for each host.
-    fn follow_page(&mut self, page: &str) {
-        let command = Regex::new(r"(?m)^\$ ((?:.*\\\n)*.*)").unwrap();
-        for found in command.captures_iter(page) {
-            match &found[1] {
-                command if command.starts_with("sudo ") => self.run_on(&FOUNDERS, command),
-                command if command.ends_with("/readyz") => self.wait_until_ready(&FOUNDERS),
-                command => drop(self.terminal.run(command)),
-            }
-        }
-    }
-
     fn wait_for_new_certificate(&mut self, host: &str) {
         let new = format!("$(openssl x509 -noout -serial -in quorate-ensemble/hosts/{host}/server.pem)");
         self.terminal.wait_for(&format!(r#"[ "$({})" = "{new}" ]"#, serial_command(host)));
@@ -97,10 +30,6 @@ impl Site {
 fn serial_command(host: &str) -> String {
     let checks = format!("-CAfile \"$QUORATE_CA\" -x509_strict -verify_return_error -verify_hostname {host}");
     format!("openssl s_client -connect {host}:7180 {checks} 2> /dev/null | openssl x509 -noout -serial")
-}
-
-fn section<'a>(page: &'a str, heading: &str) -> &'a str {
-    page.split("\n## ").find(|section| section.starts_with(heading)).unwrap()
 }
 
 #[test]
@@ -219,8 +148,8 @@ fn certificate_that_other_servers_would_refuse_is_noticed_before_a_restart() {
 fn manual_leads_to_an_ensemble_that_keeps_callers_in_their_places() {
     let Some(()) = enter_own_network(vec![()], 1) else { return };
     let mut site = Site::new();
-    let (page, _) = include_str!("../../../../docs/operating/production.md").split_once("## Alerts").unwrap();
-    site.follow_page(page);
+    let (page, _) = PRODUCTION.split_once("## Alerts").unwrap();
+    site.follow_page(page, &FOUNDERS);
 
     // A member of a tenant reaches nothing else, and neither does the operator's usual token reach the tenant.
     let terminal = &mut site.terminal;
@@ -239,22 +168,13 @@ fn manual_leads_to_an_ensemble_that_keeps_callers_in_their_places() {
     terminal.run("quorate --token-file job backup second.snapshot");
     terminal.run_failing("quorate --token-file job get /outside", 5, "znode:read");
 
-    site.follow_page(section(include_str!("../../../../docs/operating/init.md"), "Be the operator"));
+    site.follow_page(section(INIT, "Be the operator"), &FOUNDERS);
     assert_eq!(site.terminal.run("quorate --tenant shop get /color"), "blue");
-
-    // A renewal after the replacement of the CA fits the keys that the hosts have got.
-    site.terminal.run("cp -a quorate-ensemble first");
-    site.follow_page(section(include_str!("../../../../docs/operating/init.md"), "Replace the CA"));
-    site.terminal.run("quorate init --renew && cd quorate-ensemble/hosts/a.example");
-    site.terminal.run("openssl verify -x509_strict -CAfile ca.pem server.pem");
-    site.terminal.run("! cmp server.key ../../../first/hosts/a.example/server.key");
-    site.terminal
-        .run(r#"[ "$(openssl x509 -pubkey -noout -in server.pem)" = "$(openssl pkey -pubout -in server.key)" ]"#);
-    site.terminal.run("cd ../../.. && rm -r quorate-ensemble && mv first quorate-ensemble");
 
     // With the page's ACLs, a service outside of tenants can neither lock the operator out, nor limit others.
     site.terminal.run(BECOME_OPERATOR);
-    site.follow_page(section(include_str!("../../../../docs/operating/security.md"), "Callers outside of tenants"));
+    let security = include_str!("../../../../docs/operating/security.md");
+    site.follow_page(section(security, "Callers outside of tenants"), &FOUNDERS);
     site.run_on(&FOUNDERS, r#"sed -i "s/tenant_required = true/tenant_required = false/" /etc/quorate/auth.toml"#);
     let terminal = &mut site.terminal;
     let stray = "quorate --token-file stray.token";
@@ -269,4 +189,66 @@ fn manual_leads_to_an_ensemble_that_keeps_callers_in_their_places() {
         terminal.run_failing(&format!("{stray} {refused}"), 5, "");
     }
     terminal.run(&format!("{stray} protect /stray && quorate setquota -N 100 /stray"));
+}
+
+#[test]
+fn backup_job_and_restore_drill_work_as_printed() {
+    let Some(()) = enter_own_network(vec![()], 1) else { return };
+    let mut site = Site::new();
+    site.found();
+    site.follow("quorate init --new-token-key backups", &FOUNDERS);
+    for host in FOUNDERS {
+        site.terminal.wait_for(&format!("quorate --server https://{host}:7181 --token-file backup.token whoami"));
+    }
+    site.terminal.run("scp -r backup.token b.example:backup.token");
+    site.follow_page(section(include_str!("../../../../docs/operating/backup.md"), "With systemd"), &["b.example"]);
+    site.terminal.run("cp .machines/b.example/var/lib/quorate-backup/*.qsnap first.snapshot");
+
+    site.terminal.run("unset ${!QUORATE_@}");
+    let mut printed = String::new();
+    for command in commands_of_page(section(PRODUCTION, "A drill")) {
+        printed = site.terminal.run(&command);
+    }
+    assert_eq!(printed, "blue");
+}
+
+#[test]
+fn rescue_issuer_from_a_home_directory_admits_the_operator() {
+    let Some(()) = enter_own_network(vec![()], 1) else { return };
+    let mut site = Site::new();
+    site.follow("quorate init a.example", &["a.example"]);
+    let (_, page) = include_str!("../../../../docs/operating/trouble.md").split_once("**No token is accepted").unwrap();
+    let commands = commands_of_page(page.split("\n#").next().unwrap()).join(" && ");
+    site.run_on(&["a.example"], &format!("chmod 700 . && {commands} && echo $QUORATE_TOKEN > token"));
+    site.terminal.wait_for("quorate --token-file .machines/a.example/user/token --tenant shop get /color");
+}
+
+#[test]
+fn lock_outlasts_turning_on_tls_for_clients() {
+    let Some(()) = enter_own_network(vec![()], 1) else { return };
+    let mut site = Site::new();
+    site.terminal.run("quorate init a.example b.example c.example && cp quorate-ensemble/operator/ca.pem .");
+    for host in FOUNDERS {
+        site.terminal.run(&format!("scp -r quorate-ensemble/hosts/{host} {host}:files"));
+    }
+    let without_tls = "sed -i 's/^tls_/#&/; s/^auth = .*/insecure = true/' files/quorate.toml";
+    site.run_on(&FOUNDERS, &format!("{without_tls} && install -g quorate -m 640 files/* /etc/quorate/"));
+    site.run_on(&FOUNDERS, "systemctl start quorate");
+    site.wait_until_ready(&FOUNDERS);
+
+    let page = include_str!("../../../../docs/operating/tls.md");
+    site.follow_page(section(page, "Turning it on for running clients"), &FOUNDERS);
+    site.terminal.run(
+        "mkfifo release; quorate lock /lock --exec -- sh -c 'touch held; cat release' > lock.log 2>&1 & holder=$!",
+    );
+    site.terminal.wait_for("[ -e held ] || ! cat lock.log");
+    let holder = site.terminal.run("quorate ls /lock");
+    for host in FOUNDERS {
+        site.run_on(&[host], "sed -i 's/^#tls_/tls_/' /etc/quorate/quorate.toml && systemctl stop quorate");
+        site.run_on(&[host], "systemctl start quorate");
+        site.wait_until_ready(&[host]);
+    }
+    site.terminal.wait_for("quorate sessions | grep 10.0.0.254");
+    assert_eq!(site.terminal.run("quorate ls /lock"), holder);
+    site.terminal.run("echo > release && wait $holder || ! cat lock.log");
 }
