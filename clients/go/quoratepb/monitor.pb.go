@@ -703,9 +703,11 @@ type TokenIssuer struct {
 	// The server fetches the keys from a URL, and does not report them.
 	HasRemoteKeys bool `protobuf:"varint,3,opt,name=has_remote_keys,json=hasRemoteKeys,proto3" json:"has_remote_keys,omitempty"`
 	// The thumbprints of the public keys (RFC 7638), sorted.
-	Keys          []string `protobuf:"bytes,4,rep,name=keys,proto3" json:"keys,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Keys []string `protobuf:"bytes,4,rep,name=keys,proto3" json:"keys,omitempty"`
+	// Its tokens may be valid for more than 7 days.
+	AllowsLongLived bool `protobuf:"varint,5,opt,name=allows_long_lived,json=allowsLongLived,proto3" json:"allows_long_lived,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *TokenIssuer) Reset() {
@@ -764,6 +766,13 @@ func (x *TokenIssuer) GetKeys() []string {
 		return x.Keys
 	}
 	return nil
+}
+
+func (x *TokenIssuer) GetAllowsLongLived() bool {
+	if x != nil {
+		return x.AllowsLongLived
+	}
+	return false
 }
 
 // A token that is valid for more than 7 days.
@@ -2036,12 +2045,13 @@ const file_quorate_v1_monitor_proto_rawDesc = "" +
 	"\x11_damaged_txn_zxid\"d\n" +
 	"\fTokenIssuers\x121\n" +
 	"\aissuers\x18\x01 \x03(\v2\x17.quorate.v1.TokenIssuerR\aissuers\x12!\n" +
-	"\funchanged_ms\x18\x02 \x01(\x04R\vunchangedMs\"u\n" +
+	"\funchanged_ms\x18\x02 \x01(\x04R\vunchangedMs\"\xa1\x01\n" +
 	"\vTokenIssuer\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06issuer\x18\x02 \x01(\tR\x06issuer\x12&\n" +
 	"\x0fhas_remote_keys\x18\x03 \x01(\bR\rhasRemoteKeys\x12\x12\n" +
-	"\x04keys\x18\x04 \x03(\tR\x04keys\"`\n" +
+	"\x04keys\x18\x04 \x03(\tR\x04keys\x12*\n" +
+	"\x11allows_long_lived\x18\x05 \x01(\bR\x0fallowsLongLived\"`\n" +
 	"\rExpiringToken\x12\x18\n" +
 	"\asubject\x18\x01 \x01(\tR\asubject\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x1d\n" +

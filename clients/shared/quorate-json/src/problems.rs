@@ -518,6 +518,17 @@ mod tests {
     }
 
     #[test]
+    fn server_that_alone_allows_long_lived_tokens_is_named() {
+        let found = judge(|all| {
+            for id in 1..=3 {
+                let issuers = vec![proto::TokenIssuer { allows_long_lived: id == 2, ..Default::default() }];
+                figures(all, id).token_issuers = Some(proto::TokenIssuers { issuers, unchanged_ms: 120_000 });
+            }
+        });
+        assert!(found[0].2.contains("(servers 1, 3: no key; server 2: no key, lifetime_max above 7d)"), "{found:?}");
+    }
+
+    #[test]
     fn old_data_is_offered_with_the_need_for_its_majority() {
         let advice = |old_ids: &[u32]| {
             let recovery =

@@ -42,6 +42,7 @@ impl Collector for AuthFileInfo {
 
 /// Servers of different releases have to compute the same hash.
 fn hash_of(issuers: Vec<IssuerKeys>) -> String {
-    let fields = issuers.into_iter().map(|IssuerKeys { name, issuer, keys }| json!([name, issuer, keys]));
-    Fingerprint::of(&fields.collect::<Value>().to_string()).short()
+    let to_fields =
+        |IssuerKeys { name, issuer, keys, allows_long_lived }| json!([name, issuer, keys, allows_long_lived]);
+    Fingerprint::of(&issuers.into_iter().map(to_fields).collect::<Value>().to_string()).short()
 }

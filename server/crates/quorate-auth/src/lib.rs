@@ -121,6 +121,7 @@ pub struct IssuerKeys {
     pub issuer: String,
     /// The thumbprints of the keys, sorted. `None` for keys at a URL, which each server fetches at other times.
     pub keys: Option<Vec<String>>,
+    pub allows_long_lived: bool,
 }
 
 impl VerifiedToken {

@@ -100,7 +100,7 @@ impl Rules {
     }
 
     pub(super) fn allows_long_lived_tokens(&self) -> bool {
-        self.issuers.iter().any(|issuer| issuer.settings().lifetime_max > SHORT_LIFETIME_MAX)
+        self.issuers.iter().any(Issuer::allows_long_lived_tokens)
     }
 
     pub(super) fn sasl_users(&self) -> Option<Arc<SaslUsers>> {

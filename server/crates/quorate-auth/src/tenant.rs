@@ -171,6 +171,9 @@ fn admit(registry: Option<&Tenants>, tenant: Option<&TenantName>, token: &Verifi
     let tenant = if token.rights.tenants.is_empty() { None } else { tenant };
     let mut subjects = std::iter::once(token.subject()).chain(token.replaced_subject.as_deref());
     if registry.is_some_and(|registry| subjects.any(|subject| registry.is_revoked(tenant, subject, token.issued_s))) {
+        if let Some(usage) = &token.usage {
+            usage.record_revocation();
+        }
         return Err(TokenError::Revoked(token.subject().to_owned()));
     }
     let Some(usage) = &token.usage else { return Ok(()) };

@@ -58,7 +58,7 @@ impl Outsiders {
             format!(
                 "server {from} has no known address, so its certificate cannot be verified: if server {own} has no data, \
                  list all servers in its `member`, and restart it. Otherwise first add server {from}, with `quorate \
-                 reconfig --add {from}=HOST:PORT:observer`"
+                 reconfig --add {from}=HOST:PORT:observer`, or set peer_tls_names = false"
             )
         } else {
             format!(

@@ -1,7 +1,6 @@
 //! Which servers have to support tenants, and the leader's work on their registry.
 
-use quorate_tree::Restorer;
-use quorate_types::{Code, Epoch, Error, Features, Proposal, Request, Restore, TenantChange, Update};
+use quorate_types::{Code, Error, Features, Proposal, Request, Restore, TenantChange, Update};
 
 use crate::context::Context;
 
@@ -77,19 +76,12 @@ pub(crate) struct RevocationKeeper {
     pub(crate) is_enabled: bool,
     /// Whether there may be a further step. Only ticks look for new work, because that visits all tenants.
     is_due: bool,
-    /// The last epoch in which this server, as the leader, has found all revocations extended.
-    complete_in: Option<Epoch>,
 }
 
 impl RevocationKeeper {
     /// On a leader.
     pub(crate) fn find_work(&mut self, cx: &Context) {
-        self.is_due = self.is_enabled && cx.tree.has_unextended_revocations();
-        if !self.is_enabled {
-            self.complete_in = None;
-        } else if !self.is_due {
-            self.complete_in = Some(cx.agreement.zab.epoch());
-        }
+        self.is_due = self.is_enabled && cx.tree.needs_checkpoint(cx.now.wall_ms);
     }
 
     /// On a leader: proposes the next step, unless the last one is pending.
@@ -98,9 +90,7 @@ impl RevocationKeeper {
             return;
         }
         let wall_ms = cx.now.wall_ms;
-        let has_led_since = self.complete_in == Some(cx.agreement.zab.epoch());
-        let restorer = if has_led_since { Restorer::ThisLeader } else { Restorer::Unknown };
-        cx.propose_internal(|pending, tree, zxid| pending.prepare_extension(tree, zxid, wall_ms, restorer));
+        cx.propose_internal(|pending, tree, zxid| pending.prepare_extension(tree, zxid, wall_ms));
         self.is_due = cx.pending.is_cleaning_up();
     }
 }

@@ -75,7 +75,7 @@ pub use gradual_map::GradualMap;
 pub use import::{Import, ImportError, ImportedZnode};
 pub use lifetimes::CONTAINER_GRACE_MS;
 pub use measurement::Measurement;
-pub use pending::{CLOCK_SKEW_MAX_MS, Pending, PrepareRequest, Prepared, Restorer};
+pub use pending::{CLOCK_SKEW_MAX_MS, Pending, PrepareRequest, Prepared};
 pub use quotas::{Quota, QuotaLimits, Usage};
 pub use reply::reply;
 pub use reserved::{CONFIG, is_own_znode};

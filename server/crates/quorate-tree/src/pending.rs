@@ -37,7 +37,6 @@ use smallvec::SmallVec;
 use self::overlay::Overlay;
 use self::preparation::{Policy, Preparation};
 use self::request_ids::PendingRequestIds;
-pub use self::revocations::Restorer;
 use crate::author::author_of;
 use crate::stored_results::ClientKey;
 use crate::{Tree, quotas, tenants};

@@ -30,15 +30,12 @@ use quorate_types::{Caller, Code, Error, NodeKind, TenantId, TenantLimits, Tenan
 pub(crate) use self::read::unknown_tenant;
 pub(crate) use self::record::{CHECKPOINT, Checkpoint, REVOCATION, RecordData, revocation_name, revocation_text};
 use self::revocations::Kind;
-pub(crate) use self::revocations::{EXTENDED_TTL_MS, Revocations, TOKENS_EXPIRE_MS};
+pub(crate) use self::revocations::{EXTENDED_TTL_MS, Revocations, TOKENS_EXPIRE_MS, seconds_of};
 pub use self::revocations::{LIFETIME_S_MAX, SHORT_LIFETIME_S_MAX};
 pub(crate) use self::usage::{TenantUsages, covered_sessions, znode_overhead};
 use crate::acl::{is_super, tenant_hash};
 use crate::znode::{Znode, ZnodeId};
 use crate::{Tree, reserved};
-
-/// A token may be this much older than its tenant, because the clock of its issuer may be behind.
-const CLOCK_DIFFERENCE_S_MAX: u64 = 30;
 
 /// Name of the znode whose revocations apply to all tokens. No tenant can have it.
 pub(crate) const ALL: &str = "-";
@@ -233,19 +230,16 @@ impl Tree {
         let znode = self.lookup(&path::join(reserved::TENANT_REGISTRY, parent)).map(|id| &self.slab[id]);
         let Some(revocations) = Arc::make_mut(&mut self.tenants).revocations_mut(parent) else { return };
         revocations.creations = znode.map_or(0, Znode::creations);
-        if let Some(znode) = znode
-            && parent != ALL
-        {
-            let created_s = u64::try_from(znode.stat().ctime_ms / 1_000).unwrap_or_default();
-            revocations.created_s = created_s.saturating_sub(CLOCK_DIFFERENCE_S_MAX);
-        }
+        revocations.created_s = znode.map_or(0, |znode| seconds_of(znode.stat().ctime_ms));
+        revocations.are_of_tenant = parent != ALL;
     }
 
     fn update_checkpoint(&mut self, parent: &str, found: Option<ZnodeId>) {
         let znode = found.map(|id| &self.slab[id]);
         let Some(revocations) = Arc::make_mut(&mut self.tenants).revocations_mut(parent) else { return };
         revocations.checkpoint = znode.and_then(|znode| Checkpoint::parse(znode.bytes()));
-        // Only a restore writes a checkpoint in the txn that creates its parent.
+        // A restore writes the checkpoint in the txn that creates its parent. Taking a new parent for a restored one does
+        // no harm: it has no revocation yet.
         revocations.is_restored = znode.is_some_and(|znode| znode.mzxid == self.slab[znode.parent].stat().czxid);
     }
 

@@ -53,16 +53,21 @@ fn of_issuer(name: &str, reports: &[(u32, &TokenIssuers)], is_settled: bool) -> 
         return None;
     }
     let has_one_iss = present().all(|one| present().all(|other| one.issuer == other.issuer));
+    let has_one_lifetime = present().all(|one| present().all(|other| one.allows_long_lived == other.allows_long_lived));
     let describe = |(issuer, servers): &(Option<&TokenIssuer>, Vec<u32>)| {
         let accepted = match issuer {
             None => "no such issuer".to_owned(),
             Some(issuer) if has_one_iss => describe_keys(issuer),
             Some(issuer) => format!("{} for {:?}", describe_keys(issuer), issuer.issuer),
         };
-        format!("{}: {accepted}", name_servers(servers.iter().copied()))
+        let lifetime = match issuer {
+            Some(issuer) if !has_one_lifetime && issuer.allows_long_lived => ", lifetime_max above 7d",
+            _ => "",
+        };
+        format!("{}: {accepted}{lifetime}", name_servers(servers.iter().copied()))
     };
     let text = format!(
-        "the servers accept different tokens of issuer {name} ({}), so a removed key may still work: give all of them the \
+        "the servers accept different tokens of issuer {name} ({}), so a token may work at only some: give all of them the \
          same auth file, and the same files with keys",
         variants.iter().map(describe).collect::<Vec<String>>().join("; ")
     );

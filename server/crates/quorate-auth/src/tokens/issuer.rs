@@ -142,7 +142,16 @@ impl Issuer {
             Keys::File(keys) => Some(keys.current().thumbprints()),
             Keys::Remote(_) => None,
         };
-        IssuerKeys { name: self.settings.name.clone(), issuer: self.settings.issuer.clone(), keys }
+        IssuerKeys {
+            name: self.settings.name.clone(),
+            issuer: self.settings.issuer.clone(),
+            keys,
+            allows_long_lived: self.allows_long_lived_tokens(),
+        }
+    }
+
+    pub(crate) fn allows_long_lived_tokens(&self) -> bool {
+        self.settings.lifetime_max > crate::file::SHORT_LIFETIME_MAX
     }
 
     /// Verifies a token of this issuer. Also returns the keys on which the result depends.

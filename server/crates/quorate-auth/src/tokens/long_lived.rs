@@ -1,6 +1,6 @@
 //! `LongLivedTokens`: the tokens for more than 7 days that callers use, so that an operator can replace them in time.
 //!
-//! A token is *in use* while a stream or connection holds it. It also is for an hour after a call, unless its caller has
+//! A token is *in use* while a stream or connection holds it. It also is for a day after a call, unless its caller has
 //! since begun to use one that expires later.
 
 use std::collections::BTreeMap;
@@ -11,7 +11,8 @@ use std::time::SystemTime;
 use quorate_sync::Mutex;
 use quorate_types::TenantName;
 
-const IN_USE_S: u64 = 3_600;
+/// A little more than a day, so that the token of a daily job stays in use.
+const IN_USE_S: u64 = 26 * 3_600;
 
 /// Maximum number of tokens whose use is recorded. Further ones work, but are not reported.
 const TOKENS_MAX: usize = 10_000;
@@ -47,6 +48,10 @@ impl Usage {
             self.last_s.store(now_s, Ordering::Relaxed);
             let _ = self.first_s.compare_exchange(0, now_s, Ordering::Relaxed, Ordering::Relaxed);
         }
+    }
+
+    pub(crate) fn record_revocation(&self) {
+        self.last_s.store(0, Ordering::Relaxed);
     }
 
     pub(crate) fn hold(self: &Arc<Usage>) -> Hold {
@@ -117,7 +122,7 @@ mod tests {
     fn token_is_in_use_until_it_is_replaced_or_idle() {
         let tokens = LongLivedTokens::default();
         let in_use = |now_s| tokens.in_use(UNIX_EPOCH + Duration::from_secs(now_s), now_s);
-        let [old, new, other] = [token("a", 200_000), token("a", 400_000), token("b", 300_000)];
+        let [old, new, other] = [token("a", 250_000), token("a", 400_000), token("b", 300_000)];
         let [of_old, of_new, of_other] = [&old, &new, &other].map(|token| tokens.usage_of(token.clone()));
         assert_eq!(in_use(START_S), [], "a token that was only verified may be revoked");
 
@@ -127,7 +132,10 @@ mod tests {
         of_new.record_admission(START_S + 1);
         assert_eq!(in_use(START_S + 1), [other.clone(), new.clone()]);
         of_old.record_admission(START_S + 2);
-        assert_eq!(in_use(START_S + 2), [old.clone(), other, new], "a second instance still has the old one");
+        assert_eq!(in_use(START_S + 2), [old.clone(), other, new.clone()], "a second instance still has the old one");
+
+        of_other.record_revocation();
+        assert_eq!(in_use(START_S + 2), [old.clone(), new]);
 
         let hold = of_old.hold();
         assert_eq!(in_use(START_S + 2 + IN_USE_S), [old]);

@@ -42,8 +42,8 @@ impl Tokens {
     }
 }
 
-fn describe_issuer(IssuerKeys { name, issuer, keys }: IssuerKeys) -> v1::TokenIssuer {
-    v1::TokenIssuer { name, issuer, has_remote_keys: keys.is_none(), keys: keys.unwrap_or_default() }
+fn describe_issuer(IssuerKeys { name, issuer, keys, allows_long_lived }: IssuerKeys) -> v1::TokenIssuer {
+    v1::TokenIssuer { name, issuer, has_remote_keys: keys.is_none(), keys: keys.unwrap_or_default(), allows_long_lived }
 }
 
 fn describe_token(LongLivedToken { expires, subject, tenant }: LongLivedToken) -> v1::ExpiringToken {

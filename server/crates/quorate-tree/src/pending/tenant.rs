@@ -16,7 +16,9 @@ use quorate_types::{
 use super::preparation::Preparation;
 use super::{Decision, Pending, PrepareRequest, Prepared};
 use crate::children::ChildCursor;
-use crate::tenants::{ALL, CHECKPOINT, REVOCATION, RecordData, TOKENS_EXPIRE_MS, revocation_text, unknown_tenant};
+use crate::tenants::{
+    ALL, CHECKPOINT, REVOCATION, RecordData, TOKENS_EXPIRE_MS, revocation_text, seconds_of, unknown_tenant,
+};
 use crate::znode::ZnodeId;
 use crate::{TenantRecord, Tree, reserved};
 
@@ -150,7 +152,7 @@ impl Preparation<'_> {
             );
             return Err(Error::new(Code::TooMany, detail));
         }
-        let until_s = u64::try_from(self.time_ms / 1_000).unwrap_or_default();
+        let until_s = seconds_of(self.time_ms);
         let path = path::join(&record, REVOCATION);
         let mode = CreateMode::TtlSequential { ttl_ms: TOKENS_EXPIRE_MS };
         self.create_internal(&path, mode, Some(revocation_text(until_s, subject)), Acl::new(Vec::new()))

@@ -82,6 +82,8 @@ pub(crate) struct Checkpoint {
     pub(crate) number: u64,
     /// The revocations with lower numbers were extended, or are accounted for in `valid_from_s`.
     pub(crate) extended_below: u64,
+    /// The last second in which a leader has found all revocations extended.
+    pub(crate) complete_s: u64,
     /// Long-lived tokens that were issued before this second are refused.
     pub(crate) valid_from_s: u64,
 }
@@ -92,13 +94,16 @@ impl Checkpoint {
         Some(Checkpoint {
             number: number_in(text, "number")?,
             extended_below: number_in(text, "extended_below")?,
+            complete_s: number_in(text, "complete")?,
             valid_from_s: number_in(text, "valid_from")?,
         })
     }
 
     pub(crate) fn to_bytes(self) -> Bytes {
-        let Checkpoint { number, extended_below, valid_from_s } = self;
-        Bytes::from(format!("number={number}\nextended_below={extended_below}\nvalid_from={valid_from_s}\n"))
+        let Checkpoint { number, extended_below, complete_s, valid_from_s } = self;
+        Bytes::from(format!(
+            "number={number}\nextended_below={extended_below}\ncomplete={complete_s}\nvalid_from={valid_from_s}\n"
+        ))
     }
 }
 

@@ -11,6 +11,10 @@
 //! **The rule.** After a gap, long-lived tokens that are older than 7 days are refused. A forgotten revocation is at
 //! least 8 days old, so it cannot concern a newer token.
 //!
+//! **A restore** numbers the znodes anew, which closes any gap. So the leader also renews the checkpoint twice a day. If
+//! a restore finds one of the last week, no later revocation can have expired. An older one counts as a gap. That also
+//! covers a tenant that was deleted with its revocations, and returns with a backup.
+//!
 //! **An example.** The checkpoint is at 5. During a rollback, revocation 5 is created. If the upgrade comes 3 days later,
 //! the leader extends it, and all other tokens stay valid. After 9 days, the parent has had 6 children, but number 5 is
 //! gone. The leader then notes in the checkpoint that the tokens of before day 2 are refused.
@@ -35,19 +39,26 @@ pub(crate) const TOKENS_EXPIRE_MS: u64 = (SHORT_LIFETIME_S_MAX + DAY_S) * 1_000;
 /// Time after which long-lived tokens have expired, too.
 pub(crate) const EXTENDED_TTL_MS: u64 = (LIFETIME_S_MAX + DAY_S) * 1_000;
 
+/// Age at which a checkpoint is renewed. With a rollback of a week, it is still less than [`TOKENS_EXPIRE_MS`].
+const RENEWAL_S: u64 = DAY_S / 2;
+
+/// A token may be this much older than its tenant, because the clock of its issuer may be behind.
+const CLOCK_DIFFERENCE_S_MAX: u64 = 30;
+
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Revocations {
     /// The revocations of each subject, sorted. A revocation is a time in seconds since the Unix epoch: tokens that
     /// were issued until then are refused. The empty subject stands for all subjects.
     by_subject: BTreeMap<String, Vec<u64>>,
-    by_number: BTreeMap<u64, Kind>,
+    by_number: BTreeMap<u64, (Kind, u64)>,
     pub(super) checkpoint: Option<Checkpoint>,
     /// A restore has numbered the znodes anew, and has thereby closed any gap.
     pub(super) is_restored: bool,
     /// The number of children that their parent has ever had, which is also the number of the next one.
     pub(super) creations: u64,
-    /// Without a checkpoint, long-lived tokens from before this second are refused: they are older than their tenant.
+    /// When their parent was created or restored; 0 without one.
     pub(super) created_s: u64,
+    pub(super) are_of_tenant: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,7 +81,7 @@ impl Revocations {
     }
 
     pub(super) fn add(&mut self, number: u64, kind: Kind, subject: &str, until_s: u64) {
-        self.by_number.insert(number, kind);
+        self.by_number.insert(number, (kind, until_s));
         let seconds = self.by_subject.entry(String::from(subject)).or_default();
         let at = seconds.partition_point(|second| *second <= until_s);
         seconds.insert(at, until_s);
@@ -97,20 +108,21 @@ impl Revocations {
         self.current_checkpoint().map_or(0, |checkpoint| checkpoint.extended_below)
     }
 
-    /// Whether the checkpoint covers all revocations that there have been.
-    pub(crate) fn are_extended(&self) -> bool {
-        self.checkpoint.is_some() && self.extended_below() == self.creations
+    /// Whether the checkpoint is missing or old, or does not cover all revocations that there have been.
+    pub(crate) fn need_checkpoint(&self, now_s: u64) -> bool {
+        let is_recent = self.checkpoint.is_some_and(|checkpoint| now_s < checkpoint.complete_s + RENEWAL_S);
+        !is_recent || self.extended_below() != self.creations
     }
 
     /// The numbers of the revocations that last only 8 days, in order.
     pub(crate) fn unextended(&self) -> impl Iterator<Item = u64> {
         let later = self.by_number.range(self.extended_below()..);
-        later.filter(|(_, kind)| **kind != Kind::Extended).map(|(number, _)| *number)
+        later.filter(|(_, (kind, _))| *kind != Kind::Extended).map(|(number, _)| *number)
     }
 
     fn has_gap(&self) -> bool {
         let mut first = self.extended_below();
-        if let Some((number, _)) = self.by_number.range(first..).rfind(|(_, kind)| **kind == Kind::OfAll) {
+        if let Some((number, _)) = self.by_number.range(first..).rfind(|(_, (kind, _))| *kind == Kind::OfAll) {
             first = *number;
         }
         let has_later_checkpoint = self.current_checkpoint().is_some_and(|checkpoint| checkpoint.number >= first);
@@ -118,17 +130,36 @@ impl Revocations {
         first + present < self.creations
     }
 
-    /// The first second whose long-lived tokens are accepted.
-    pub(crate) fn valid_from_s(&self, now_s: u64) -> u64 {
-        let recorded_s = self.checkpoint.map_or(self.created_s, |checkpoint| checkpoint.valid_from_s);
-        if self.has_gap() { recorded_s.max(unaffected_from_s(now_s)) } else { recorded_s }
+    /// Whether a revocation may have expired before the last restore, without being extended.
+    fn may_hide_gap(&self) -> bool {
+        match self.checkpoint {
+            Some(checkpoint) => {
+                self.is_restored && self.created_s > checkpoint.complete_s + RENEWAL_S + SHORT_LIFETIME_S_MAX
+            }
+            // The parent is as old as its first revocation, unless a restore has created it.
+            None => self.by_number.get(&0).is_none_or(|(_, until_s)| *until_s != self.created_s),
+        }
     }
 
-    /// As [`Revocations::valid_from_s`], if an earlier release may have made the last restore.
-    pub(crate) fn valid_from_s_after_any_restore(&self, now_s: u64) -> u64 {
-        let valid_from_s = self.valid_from_s(now_s);
-        if self.is_restored { valid_from_s.max(unaffected_from_s(now_s)) } else { valid_from_s }
+    /// The first second whose long-lived tokens are accepted.
+    pub(crate) fn valid_from_s(&self, now_s: u64) -> u64 {
+        let recorded_s = match self.checkpoint {
+            Some(checkpoint) => checkpoint.valid_from_s,
+            None if self.are_of_tenant => self.created_s.saturating_sub(CLOCK_DIFFERENCE_S_MAX),
+            None => 0,
+        };
+        if self.has_gap() {
+            recorded_s.max(unaffected_from_s(now_s))
+        } else if self.may_hide_gap() {
+            recorded_s.max(unaffected_from_s(self.created_s))
+        } else {
+            recorded_s
+        }
     }
+}
+
+pub(crate) fn seconds_of(time_ms: i64) -> u64 {
+    u64::try_from(time_ms / 1_000).unwrap_or_default()
 }
 
 /// The first second whose tokens no forgotten revocation can concern.

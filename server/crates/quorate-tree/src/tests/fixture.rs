@@ -100,9 +100,9 @@ impl TestEnsemble {
     }
 
     /// Carries out the next step of extending revocations. Returns whether there was one.
-    pub(crate) fn extend_revocations(&mut self, restorer: crate::Restorer) -> bool {
+    pub(crate) fn extend_revocations(&mut self) -> bool {
         self.wait_for(&Update::CloseSession);
-        let step = self.pending.prepare_extension(&self.leader, self.last.next(), self.wall_ms, restorer);
+        let step = self.pending.prepare_extension(&self.leader, self.last.next(), self.wall_ms);
         self.carry_out(step)
     }
 

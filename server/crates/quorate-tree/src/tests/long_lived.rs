@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use quorate_types::{TenantChange, TenantLimits, TenantName, Update};
 
 use super::fixture::*;
-use crate::{Restorer, Tree};
+use crate::Tree;
 
 const DAY_MS: i64 = 86_400_000;
 
@@ -34,7 +34,7 @@ fn create_shop(ensemble: &mut TestEnsemble) {
 }
 
 fn extend(ensemble: &mut TestEnsemble) {
-    while ensemble.extend_revocations(Restorer::Unknown) {}
+    while ensemble.extend_revocations() {}
 }
 
 fn pass_days(ensemble: &mut TestEnsemble, days: i64) {
@@ -90,7 +90,7 @@ fn extension_in_several_txns_survives_a_rollback_between_them() {
     for number in 0..600 {
         revoke(&mut ensemble, Some(shop()), Some(&format!("{number}")));
     }
-    assert!(ensemble.extend_revocations(Restorer::Unknown));
+    assert!(ensemble.extend_revocations());
     pass_days(&mut ensemble, 7);
     assert_eq!(tokens.each_ref().map(|token| is_accepted(&ensemble, token)), [false, false, true]);
     pass_days(&mut ensemble, 2);
@@ -114,8 +114,55 @@ fn token_is_not_older_than_its_tenant() {
     }
 }
 
+#[test]
+fn restore_hides_no_forgotten_revocation_in_an_ensemble_without_a_checkpoint() {
+    for has_later_one in [false, true] {
+        let mut ensemble = TestEnsemble::new();
+        pass_days(&mut ensemble, 100);
+        let [leaked, bystander] = ["leaked", "other"].map(|subject| sign(&ensemble, subject));
+        let backup = ensemble.backup();
+        pass_days(&mut ensemble, 30);
+        revoke(&mut ensemble, None, Some("leaked"));
+        assert!(is_accepted(&ensemble, &bystander));
+        pass_days(&mut ensemble, 9);
+        if has_later_one {
+            revoke(&mut ensemble, None, Some("later"));
+            pass_days(&mut ensemble, 0);
+        }
+        ensemble.restore_whole(&backup);
+        extend(&mut ensemble);
+        assert!(!is_accepted(&ensemble, &leaked));
+    }
+}
+
+#[test]
+fn tenant_that_only_the_backup_has_keeps_its_tokens_for_a_week() {
+    let mut ensemble = setup();
+    let token = sign(&ensemble, "billing");
+    pass_days(&mut ensemble, 30);
+    extend(&mut ensemble);
+    let backup = ensemble.backup();
+    for (days, expected) in [(7, true), (8, false)] {
+        let mut other = TestEnsemble::new();
+        other.advance_clock(ensemble.wall_ms + days * DAY_MS);
+        other.restore_whole(&backup);
+        assert_eq!(is_accepted(&other, &token), expected);
+        extend(&mut other);
+        assert_eq!(is_accepted(&other, &token), expected);
+    }
+
+    revoke(&mut ensemble, Some(shop()), Some("billing"));
+    ensemble.run(&Update::Tenant(TenantChange::Delete { name: shop() })).unwrap();
+    pass_days(&mut ensemble, 0);
+    pass_days(&mut ensemble, 8);
+    extend(&mut ensemble);
+    ensemble.restore_whole(&backup);
+    extend(&mut ensemble);
+    assert!(!is_accepted(&ensemble, &token), "its revocation was deleted with the tenant");
+}
+
 /// Random histories of revocations, restores and rollbacks. No revoked token is ever accepted. And unless a rollback
-/// has lasted for a week, or has had a restore, no other token is refused.
+/// has lasted for a week, no other token is refused.
 #[test]
 fn only_revoked_tokens_are_refused_and_all_of_them() {
     for seed in 0..300 {
@@ -139,11 +186,7 @@ fn only_revoked_tokens_are_refused_and_all_of_them() {
                 }
                 6..8 => days_of_rollback = days_of_rollback.xor(Some(0)),
                 8 => backup = ensemble.backup(),
-                9 => {
-                    ensemble.restore_whole(&backup);
-                    may_refuse_others |= days_of_rollback.is_some();
-                    while days_of_rollback.is_none() && ensemble.extend_revocations(Restorer::ThisLeader) {}
-                }
+                9 => ensemble.restore_whole(&backup),
                 _ => {
                     let days = random.i64(1..10);
                     pass_days(&mut ensemble, days);
