@@ -192,7 +192,7 @@ impl Ensemble {
         outdated().next()?;
         let text = format!(
             "the configured members of {} lack {}, so lost disks or a recovery can split the ensemble: list all servers \
-             in `member`. A change of the file needs no restart",
+             in `member` (`server.N` in a zoo.cfg). A change of the file needs no restart",
             name_servers(outdated().map(|(id, _)| id)),
             name_servers(outdated().flat_map(|(_, figures)| figures.unlisted_voter_ids.iter().copied()))
         );

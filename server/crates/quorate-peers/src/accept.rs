@@ -169,7 +169,9 @@ fn check_caller(
     if certificate.is_none() {
         return Ok(from);
     }
-    shared.sink.push(Input::UnknownPeer(from));
+    if !hello.is_new {
+        shared.sink.push(Input::UnknownPeer(from));
+    }
     Err(shared.outsiders.lock().refusal(shared.identity.server, from))
 }
 

@@ -19,6 +19,7 @@ use super::call::{Call, CallError};
 use super::codec::{self, DecodeError, PiecesMut};
 use super::hello::{self, CallKind, HelloRefusal};
 use super::limits;
+use super::outsiders::OwnData;
 use super::route::{ROUND_TRIPS, Route};
 use super::shared::Shared;
 use super::socket::{Io, Socket};
@@ -332,8 +333,13 @@ impl Dial<'_> {
         let began = Instant::now();
         let mut call = Call::dial(io, purpose.kind()).await.map_err(call_error)?;
         let mut out = PiecesMut::default();
-        let incarnation_id = shared.outsiders.lock().own_incarnation().map(|id| id.0);
-        let hello = v1::Hello { features: shared.features.bits(), incarnation_id, ..hello::hello(shared.identity, to) };
+        let OwnData { incarnation, is_new } = shared.outsiders.lock().own;
+        let hello = v1::Hello {
+            features: shared.features.bits(),
+            incarnation_id: incarnation.map(|id| id.0),
+            is_new,
+            ..hello::hello(shared.identity, to)
+        };
         purpose.put_hello(hello, &mut out);
         call.send(&mut out).map_err(call_error)?;
         let reply = call.next().await.map_err(call_error)?.ok_or_else(|| call_error(CallError::Ended))?;

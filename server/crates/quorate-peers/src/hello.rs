@@ -91,6 +91,7 @@ pub(super) fn hello(identity: Identity, wanted: ServerId) -> v1::Hello {
         wanted_server_id: wanted.0.into(),
         features: Features::ALL.bits(),
         incarnation_id: None,
+        is_new: false,
     }
 }
 

@@ -66,6 +66,7 @@ pub use config::{Config, LastFeatures, LastMembers, Timing};
 pub use configured_member::ConfiguredMember;
 pub use hello::{HelloRefusal, Identity, PROTOCOL_VERSION};
 pub use names::{LastAddresses, LookUp};
+pub use outsiders::OwnData;
 pub use query::{Answerer, Queries, Unanswered};
 pub use sink::Sink;
 pub use snapshot::{ReceivePermit, Received};

@@ -9,12 +9,13 @@ use quorate_net::connections::listener_set::{CurrentAddress, ListenerSet};
 use quorate_net::tls::FileStatus;
 use quorate_replica::MemberLines;
 use quorate_storage::{RealDisk, SnapshotDir};
-use quorate_types::{IncarnationId, LogPosition, Members, ServerId, Zxid};
+use quorate_types::{LogPosition, Members, ServerId, Zxid};
 use quorate_zab::{ConnectionId, Member, Notification, PeerOutput};
 use tokio::net::TcpListener;
 
 use super::hello::Identity;
 use super::link::{self, Link};
+use super::outsiders::OwnData;
 use super::query::{Answerer, Queries};
 use super::shared::Shared;
 use super::sink::Sink;
@@ -65,9 +66,8 @@ impl Peers {
         self.shared.tls.as_ref().map(Tls::file_status)
     }
 
-    /// Sets the incarnation of this server's data, which its calls announce.
-    pub fn set_incarnation(&self, id: Option<IncarnationId>) {
-        self.shared.outsiders.lock().set_own_incarnation(id);
+    pub fn set_own_data(&self, data: OwnData) {
+        self.shared.outsiders.lock().own = data;
     }
 
     /// Sets what answers the queries of other servers, and returns the means to ask them.

@@ -2,7 +2,6 @@
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
-use alloc::vec::Vec;
 
 use bytes::Bytes;
 use quorate_types::limits::WriteLimits;
@@ -17,8 +16,6 @@ pub struct Config {
     pub cluster: ClusterId,
     /// The first members of the ensemble.
     pub founding: Members,
-    /// See [`quorate_zab::Config::former_members`].
-    pub former_members: Vec<ServerId>,
     /// Identifies this run of the process. The replica ignores the completion of disk operations from an earlier run.
     pub boot_id: u64,
     /// Seed of hash maps: random in production, fixed in the simulator.
@@ -78,7 +75,6 @@ impl Config {
             server,
             cluster,
             founding: Members::founding([server]),
-            former_members: Vec::new(),
             boot_id,
             hash_seed: boot_id,
             history_bytes: limits::HISTORY_BYTES,

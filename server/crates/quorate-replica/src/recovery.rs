@@ -188,8 +188,6 @@ impl Recovery {
         let commit = if is_quorum { self.log.last() } else { commit };
         let zab_config = quorate_zab::Config {
             incarnation_id: IncarnationId(FixedState::default().hash_one((self.config.hash_seed, self.config.boot_id))),
-            // A new server has known only the members of earlier settings, which may have been a mistake.
-            former_members: if may_bootstrap { Vec::new() } else { self.config.former_members.clone() },
             counter_soft_max: self.config.counter_soft_max,
             timing: self.config.timing,
             limits: self.config.agreement_limits,

@@ -225,7 +225,7 @@ impl Driver {
         PROCESS.set(Category::Watches, watches);
         PROCESS.set(Category::OldVersions, old_versions);
         PROCESS.set(Category::UnsentReplies, kept);
-        self.peering.announce_incarnation(&self.replica);
+        self.peering.announce_data(&self.replica);
         let keeps_revocations = self.authenticator.allows_long_lived_tokens();
         self.replica.step(Input::Control(Control::KeepRevocations(keeps_revocations)), now);
         self.handles.monitor.on_tick(&self.replica, &self.scheduler);

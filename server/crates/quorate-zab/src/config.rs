@@ -1,6 +1,5 @@
 //! `Config`: the settings that do not change while a server runs.
 
-use alloc::vec::Vec;
 use quorate_types::{IncarnationId, Members, ServerId};
 
 #[derive(Clone, Debug)]
@@ -11,8 +10,6 @@ pub struct Config {
     /// ensemble has to start amnesiac. If the log names this server as the only member, the others are added to the
     /// ensemble: see `expansion`.
     pub founding: Members,
-    /// The members that this server knew before it lost its data. While it is amnesiac, it also asks them for a leader.
-    pub former_members: Vec<ServerId>,
     /// The id that this server, as a leader, gives to a history without one. Has to be random in production.
     pub incarnation_id: IncarnationId,
     /// A leader whose counter reaches this value begins a new epoch, without an election. Less than `u32::MAX`, because
@@ -32,7 +29,6 @@ impl Config {
         Config {
             server,
             founding,
-            former_members: Vec::new(),
             incarnation_id: IncarnationId(server.0.into()),
             counter_soft_max: Config::COUNTER_SOFT_MAX,
             timing: Timing::default(),

@@ -385,11 +385,6 @@ impl Local {
                 servers.entry(*server).or_insert_with(|| member.clone());
             }
         }
-        if self.voting_status == VotingStatus::Amnesiac {
-            for server in &self.config.former_members {
-                servers.entry(*server).or_insert(Member { role: MemberRole::Participant, address: Bytes::new() });
-            }
-        }
         servers.extend(self.peer_configs.servers());
         servers
     }

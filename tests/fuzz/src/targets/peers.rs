@@ -82,6 +82,7 @@ fn call_peer_port(mut choices: Choices<'_>) {
             wanted_server_id: IDENTITY.server.0.into(),
             features: Features::ALL.bits(),
             incarnation_id: None,
+            is_new: false,
         };
         first.extend(v1::QueryRequest { hello: Some(hello), question: None }.encode_to_vec());
     }

@@ -45,17 +45,48 @@ fn outdated_file_is_reported_until_it_is_corrected() {
 }
 
 #[test]
-fn servers_that_were_set_aside_wait_for_the_recovered_one_and_join_it() {
+fn servers_that_were_set_aside_wait_for_the_recovered_one_and_their_advice_works() {
     let Some(()) = enter_own_network(vec![()], 1) else { return };
     let mut site = outgrown_ensemble();
     let others = [&FOUNDERS[..], &["d.example"]].concat();
     site.run_on(&[&FOUNDERS[..], &LATER].concat(), "systemctl stop quorate");
     site.run_on(&["e.example"], "quorate recover /var/lib/quorate --yes");
     site.run_on(&others, &format!("quorate set-aside /var/lib/quorate && {START}"));
-    site.wait_for_problem("a.example", "servers 1, 2, 3 and 4 may lack data");
-    site.wait_for_problem("a.example", "start server 5");
+    site.wait_for_problem("a.example", "if the ensemble has further servers, add them to `member`, and restart");
     site.run_on(&["e.example"], START);
+    site.wait_for_problem("a.example", "servers 4, 5 may have data");
+    install_current_members(&mut site, &others);
+    site.run_on(&others, &format!("systemctl stop quorate && {START}"));
     wait_for_old_data(&mut site, &others);
+}
+
+#[test]
+fn removed_server_that_was_set_aside_begins_alone() {
+    let Some(()) = enter_own_network(vec![()], 1) else { return };
+    let mut site = Site::new();
+    site.found();
+    site.terminal.run("quorate put /old data && quorate reconfig --remove 3");
+    site.terminal.wait_for("! grep '^3 =' .machines/c.example/var/lib/quorate/peer-addresses.toml");
+    site.run_on(&["c.example"], "systemctl stop quorate && quorate set-aside /var/lib/quorate");
+    site.run_on(&["c.example"], &format!("sed -i '/^member.[12]/d' /etc/quorate/quorate.toml && {START}"));
+    site.wait_until_ready(&["c.example"]);
+    site.terminal.run_failing("quorate --server https://c.example:7181 get /old", 3, "/old");
+}
+
+#[test]
+fn unknown_peer_that_is_new_delays_no_first_start() {
+    let Some(()) = enter_own_network(vec![()], 1) else { return };
+    let mut site = Site::new();
+    site.terminal.run("quorate init a.example b.example c.example && cp -r quorate-ensemble/hosts files");
+    site.terminal.run("quorate init --add d.example && cp -r quorate-ensemble/hosts/d.example files");
+    for host in ["a.example", "d.example", "b.example", "c.example"] {
+        site.terminal.run(&format!("scp -r files/{host} {host}:files"));
+        site.run_on(&[host], &format!("install -g quorate -m 640 files/* /etc/quorate/ && {START}"));
+        if host == "d.example" {
+            site.terminal.wait_for("grep 'no known address' .machines/d.example/var/log/journal");
+        }
+    }
+    site.wait_until_ready(&FOUNDERS);
 }
 
 #[test]
@@ -80,7 +111,7 @@ fn empty_servers_that_an_unknown_peer_calls_wait_and_their_advice_works() {
     site.run_on(&["a.example"], START);
     site.wait_for_problem("a.example", "servers 4, 5 may have data");
     site.run_on(&["b.example", "c.example"], START);
-    site.wait_for_problem("c.example", "empty disk of servers 1, 2, 3");
+    site.wait_for_problem("c.example", "empty disks of servers 1, 2, 3");
     site.wait_for_problem("d.example", "if server 1 has no data, list all servers in its `member`");
 
     install_current_members(&mut site, &FOUNDERS);

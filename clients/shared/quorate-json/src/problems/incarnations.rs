@@ -46,9 +46,9 @@ impl Ensemble {
         let waiting = || self.figures().filter(|(_, figures)| !figures.unknown_peer_ids.is_empty());
         waiting().next()?;
         let text = format!(
-            "{} may have data, and cannot connect to the empty disk of {}, which therefore founds no new ensemble: list \
-             all servers in `member` there, and restart. Only if you want a new ensemble with an empty tree, restart a \
-             majority of the voters once with --initialize",
+            "{} may have data, so no new ensemble is founded on the empty disks of {}: list all servers in `member` \
+             there, and restart. Only if you want a new ensemble with an empty tree, restart a majority of the voters \
+             once with --initialize",
             name_servers(waiting().flat_map(|(_, figures)| figures.unknown_peer_ids.iter().copied())),
             name_servers(waiting().map(|(id, _)| id))
         );

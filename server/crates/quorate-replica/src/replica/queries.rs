@@ -54,6 +54,12 @@ impl Replica {
         self.cx.agreement.zab.lineage().incarnation_id
     }
 
+    /// Whether this server is empty, and has no sign that its ensemble has begun.
+    #[must_use]
+    pub fn awaits_founding(&self) -> bool {
+        self.cx.agreement.zab.awaited_founders().is_some()
+    }
+
     /// The servers to connect to at start-up. May include this server.
     #[must_use]
     pub fn members(&self) -> BTreeMap<ServerId, Member> {

@@ -1,7 +1,7 @@
 //! `Peering`: connects the driver with the transport between servers.
 
 use quorate_peers::relocation::Relocation;
-use quorate_peers::{Peers, Received};
+use quorate_peers::{OwnData, Peers, Received};
 use quorate_replica::{DiskOp, Effects, Input, Replica};
 use quorate_types::{Now, Zxid};
 use quorate_zab::PeerOutput;
@@ -30,7 +30,7 @@ impl Peering {
             if let Some(remembered) = peers.last_features.borrow().clone() {
                 replica.step(Input::Peer(quorate_zab::Input::Recalled(remembered)), now);
             }
-            peers.set_incarnation(replica.incarnation_id());
+            peers.set_own_data(own_data(replica));
             peers.carry_out(&mut vec![PeerOutput::MembersChanged(replica.members())]);
         }
         Peering { peers, relocation, relocated_to: None }
@@ -74,9 +74,9 @@ impl Peering {
         }
     }
 
-    pub(crate) fn announce_incarnation(&self, replica: &Replica) {
+    pub(crate) fn announce_data(&self, replica: &Replica) {
         if let Some(peers) = &self.peers {
-            peers.set_incarnation(replica.incarnation_id());
+            peers.set_own_data(own_data(replica));
         }
     }
 
@@ -105,6 +105,10 @@ pub(crate) fn step(item: PeerItem, replica: &mut Replica, disk: &Disk, now: Now)
             }
         }
     }
+}
+
+fn own_data(replica: &Replica) -> OwnData {
+    OwnData { incarnation: replica.incarnation_id(), is_new: replica.awaits_founding() }
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ use quorate_types::{ClusterId, ServerId, Zxid};
 
 use super::disk_limits::DiskLimits;
 use super::ownership::Ownership;
-use super::{StartError, recorded_addresses, set_aside};
+use super::{StartError, set_aside};
 use crate::config::{Config, Ensemble, record_location};
 
 /// Interval of progress reports during recovery.
@@ -120,8 +120,7 @@ fn initialize(config: &Config, disk: RealDisk) -> Result<(), StartError> {
     Ok(())
 }
 
-/// Decides whether a member with an empty directory may found an ensemble. If its data was set aside, it inherits the
-/// members that this data has known.
+/// Decides whether a member with an empty directory may found an ensemble.
 fn prepare_empty_directory(config: &Config, ensemble: &Ensemble) -> Completeness {
     const REMEDY: &str = "For an ensemble with an empty tree, start a majority of the voters once with --initialize";
     let data_dir = config.data_dir.display();
@@ -137,7 +136,6 @@ fn prepare_empty_directory(config: &Config, ensemble: &Ensemble) -> Completeness
         return Completeness::Incomplete;
     }
     let Some(old_data) = set_aside::find_data_of(ensemble, &config.data_dir) else { return Completeness::New };
-    recorded_addresses::copy_members(&old_data, &config.data_dir);
     let old_data = old_data.display();
     tracing::info!(
         %data_dir, %old_data,
@@ -178,7 +176,6 @@ fn open(
         let ensemble = config.ensemble.as_ref();
         quorate_replica::Config {
             founding: ensemble.map_or(defaults.founding, |ensemble| ensemble.founding.clone()),
-            former_members: recorded_addresses::members(&config.data_dir).into_keys().collect(),
             timing: ensemble.map_or(defaults.timing, |ensemble| ensemble.timing),
             history_bytes: config.history_bytes,
             read_timeout_ms: config.read_timeout.as_millis().try_into().unwrap_or(u64::MAX),

@@ -2,8 +2,8 @@
 //! while no name server answers. The same record has the features of the members, which may be down at the next start.
 //!
 //! A server that is removed from the settings remains a member until the ensemble has adopted the change, and may lead
-//! until then. And a server that has lost its data may not find the current members in its settings. So the record
-//! follows the members.
+//! until then. And data that is set aside shows by this record whether other servers had it, too. So the record follows
+//! the members.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -45,13 +45,6 @@ pub(super) struct Recorded {
 pub(super) fn members(data_dir: &Path) -> BTreeMap<ServerId, String> {
     let with_id = |(key, address): (String, String)| Some((ServerId(key.parse().ok()?), address));
     read(data_dir).peers.into_iter().filter_map(with_id).collect()
-}
-
-/// Copies the addresses from one data directory to another. The features stay behind, with the data that they are about.
-pub(super) fn copy_members(from: &Path, to: &Path) {
-    let mut record = read(from);
-    record.peers.remove(FEATURES);
-    write(to, &record);
 }
 
 /// Returns the recorded values, and a task that records their changes.
@@ -171,16 +164,5 @@ mod tests {
         }
         fs::write(dir.path().join(FILE), "peers = 7").unwrap();
         assert_eq!(members(dir.path()), addresses(&[]));
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn copy_has_the_members_without_their_features() {
-        let [from, to] = [(); 2].map(|()| tempfile::tempdir().unwrap());
-        run(from.path(), |last| drop(last.members.send_replace(addresses(&[1, 5])))).await;
-        run(from.path(), |last| drop(last.features.send_replace(remembered(&[5], None)))).await;
-        copy_members(from.path(), to.path());
-        let (found, _) = follow(to.path().to_owned());
-        assert_eq!(*found.members.borrow(), addresses(&[1, 5]));
-        assert_eq!(*found.features.borrow(), None);
     }
 }

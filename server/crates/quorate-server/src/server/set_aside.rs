@@ -2,6 +2,9 @@
 //!
 //! Such a server is not new, and must not help to found an ensemble: its settings may list only the first members, of
 //! which all were set aside, while later members have the data.
+//!
+//! It asks only the members in its settings. Those of the old data may be another ensemble with the same name, which can
+//! be the very reason why the data was set aside.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -24,7 +27,9 @@ pub(super) fn find_data_of(ensemble: &Ensemble, data_dir: &Path) -> Option<PathB
 }
 
 fn is_of(ensemble: &Ensemble, directory: &Path) -> bool {
-    let had_others = recorded_addresses::members(directory).keys().any(|server| *server != ensemble.server);
+    let members = recorded_addresses::members(directory);
+    // A server that was removed is free to begin an ensemble of its own.
+    let had_others = members.len() > 1 && members.contains_key(&ensemble.server);
     // Damaged data, too, shows that there was an ensemble.
     let meta = RealDisk::open_read_only(directory).ok().and_then(Storage::read_meta);
     let had_leader = meta.is_none_or(|meta| meta.cluster_id == ensemble.cluster && meta.accepted_epoch > Epoch(0));

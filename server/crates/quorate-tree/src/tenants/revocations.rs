@@ -130,6 +130,10 @@ impl Revocations {
         first + present < self.creations
     }
 
+    fn first_until_s(&self) -> Option<u64> {
+        self.by_number.get(&0).map(|(_, until_s)| *until_s)
+    }
+
     /// Whether a revocation may have expired before the last restore, without being extended.
     fn may_hide_gap(&self) -> bool {
         match self.checkpoint {
@@ -137,15 +141,19 @@ impl Revocations {
                 self.is_restored && self.created_s > checkpoint.complete_s + RENEWAL_S + SHORT_LIFETIME_S_MAX
             }
             // The parent is as old as its first revocation, unless a restore has created it.
-            None => self.by_number.get(&0).is_none_or(|(_, until_s)| *until_s != self.created_s),
+            None => self.first_until_s() != Some(self.created_s),
         }
     }
 
     /// The first second whose long-lived tokens are accepted.
     pub(crate) fn valid_from_s(&self, now_s: u64) -> u64 {
+        // A parent that is newer than a revocation has the time of a restore, not that of the tenant's creation.
+        let has_older_revocation = self.first_until_s().is_some_and(|until_s| until_s < self.created_s);
         let recorded_s = match self.checkpoint {
             Some(checkpoint) => checkpoint.valid_from_s,
-            None if self.are_of_tenant => self.created_s.saturating_sub(CLOCK_DIFFERENCE_S_MAX),
+            None if self.are_of_tenant && !has_older_revocation => {
+                self.created_s.saturating_sub(CLOCK_DIFFERENCE_S_MAX)
+            }
             None => 0,
         };
         if self.has_gap() {

@@ -144,6 +144,9 @@ fn tenant_that_only_the_backup_has_keeps_its_tokens_for_a_week() {
     let backup = ensemble.backup();
     for (days, expected) in [(7, true), (8, false)] {
         let mut other = TestEnsemble::new();
+        while other.last <= ensemble.last {
+            other.open_session();
+        }
         other.advance_clock(ensemble.wall_ms + days * DAY_MS);
         other.restore_whole(&backup);
         assert_eq!(is_accepted(&other, &token), expected);

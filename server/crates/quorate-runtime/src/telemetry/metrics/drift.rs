@@ -39,7 +39,8 @@ impl Drift {
 
     pub fn set_unlisted_voters(&self, servers: &[ServerId]) {
         if self.unlisted_voters.set(servers) {
-            tracing::warn!(?servers, "voters are missing in `member`: add them, or a disk loss can split the ensemble");
+            let servers = join(servers);
+            tracing::warn!(%servers, "voters are missing in the settings: add them, or a disk loss can split the ensemble");
         }
     }
 
@@ -49,11 +50,16 @@ impl Drift {
 
     pub(crate) fn set_foreign_outsiders(&self, servers: &[ServerId]) {
         if self.foreign_outsiders.set(servers) {
-            tracing::error!(?servers, "servers of a second ensemble with this name are running: see `quorate status`");
+            let servers = join(servers);
+            tracing::error!(%servers, "servers of a second ensemble with this name are running: see `quorate status`");
         }
     }
 
     pub(crate) fn foreign_outsiders(&self) -> Vec<ServerId> {
         self.foreign_outsiders.ids.lock().clone()
     }
+}
+
+fn join(servers: &[ServerId]) -> String {
+    servers.iter().map(ServerId::to_string).collect::<Vec<String>>().join(",")
 }
