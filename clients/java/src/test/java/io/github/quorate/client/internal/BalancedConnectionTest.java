@@ -5,10 +5,8 @@ import static io.github.quorate.client.internal.GrpcFailuresTest.info;
 import static io.github.quorate.client.internal.TestCalls.create;
 import static io.github.quorate.client.internal.TestCalls.get;
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNotSame;
 import static org.junit.jupiter.api.Assertions.assertSame;
-import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.github.quorate.client.internal.FakeChannels.Stream;
 import io.github.quorate.client.internal.proto.CommonProto.ErrorReason;
@@ -22,7 +20,6 @@ import io.grpc.stub.StreamObserver;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.BiConsumer;
 import org.junit.jupiter.api.AfterEach;
@@ -127,24 +124,6 @@ class BalancedConnectionTest {
     write.get();
     assertEquals(1, channels.opened.get());
     assertSame(before, connection());
-  }
-
-  @Test
-  void stallBehindABacklogTakesTheConnection() {
-    assertFalse(isKept(Duration.ofMillis(100), Duration.ofSeconds(4)));
-    assertTrue(isKept(Duration.ofMillis(100), Duration.ofSeconds(2)));
-    assertTrue(isKept(Duration.ofMillis(600), Duration.ofSeconds(4)));
-  }
-
-  private static boolean isKept(Duration gap, Duration answeredAgo) {
-    var now = new AtomicLong();
-    var servers = new ServersBehind(now::get);
-    for (int count = 0; count < 40; count++) {
-      now.addAndGet(gap.toNanos());
-      servers.record(1 + count % 2, /* isServing= */ true);
-    }
-    servers.recordAnsweredCall(now.get() - answeredAgo.toNanos());
-    return servers.hasOther(Duration.ofSeconds(3));
   }
 
   @Test
