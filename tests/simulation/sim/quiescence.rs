@@ -393,6 +393,8 @@ impl World {
             assert_eq!((tree.applied(), tree.digest()), (last, replayed.digest()), "Digest: final state of {id}");
             assert!(tree.quotas().eq(replayed.quotas()), "QuotaTruth: {id} has wrong quotas or usage");
             tenants::check_usage(tree);
+            let lacks_checkpoint = self.swarm.has_tenants && tree.needs_checkpoint(0);
+            assert!(!lacks_checkpoint, "Liveness: at {id}, revocations have no checkpoint");
             alarms::check_end(&self.servers, &process.replica.status(), self.swarm.network.is_like_tcp);
             self.checker.sessions.check(tree);
             assert_eq!(tree.session_count(), 0, "Liveness: sessions without requests have not expired");

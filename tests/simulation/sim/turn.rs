@@ -169,6 +169,9 @@ impl World {
             let spare_bytes = [0, 500, usize::MAX][(now.monotonic_ms / 300 % 3) as usize];
             replica.step(Input::Control(Control::SpareBytes(spare_bytes)), now);
         }
+        if self.swarm.has_tenants {
+            replica.step(Input::Control(Control::KeepRevocations(true)), now);
+        }
         let has_ticked = scheduler.step(&mut drained, replica, &mut host, now) > Ticked::No;
         let Surroundings { requests, transfers_ended, installs_snapshot, readers, .. } = host;
         self.checker.sessions.on_turn(id, has_ticked);

@@ -25,8 +25,11 @@ pub(crate) fn check_members(op: &Update, cx: &Context) -> Result<(), Error> {
     if !concerns_tenants {
         return Ok(());
     }
-    let is_supported = cx.agreement.zab.all_members_support(Features::TENANTS, !cx.tree.tenants().is_empty());
-    if is_supported { Ok(()) } else { Err(unsupported()) }
+    if is_registry_supported(cx) { Ok(()) } else { Err(unsupported()) }
+}
+
+fn is_registry_supported(cx: &Context) -> bool {
+    cx.agreement.zab.all_members_support(Features::TENANTS, !cx.tree.tenants().is_empty())
 }
 
 fn unsupported() -> Error {
@@ -81,7 +84,7 @@ pub(crate) struct RevocationKeeper {
 impl RevocationKeeper {
     /// On a leader.
     pub(crate) fn find_work(&mut self, cx: &Context) {
-        self.is_due = self.is_enabled && cx.tree.needs_checkpoint(cx.now.wall_ms);
+        self.is_due = self.is_enabled && cx.tree.needs_checkpoint(cx.now.wall_ms) && is_registry_supported(cx);
     }
 
     /// On a leader: proposes the next step, unless the last one is pending.

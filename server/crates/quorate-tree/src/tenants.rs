@@ -29,8 +29,8 @@ use quorate_types::{Caller, Code, Error, NodeKind, TenantId, TenantLimits, Tenan
 
 pub(crate) use self::read::unknown_tenant;
 pub(crate) use self::record::{CHECKPOINT, Checkpoint, REVOCATION, RecordData, revocation_name, revocation_text};
-use self::revocations::Kind;
 pub(crate) use self::revocations::{EXTENDED_TTL_MS, Revocations, TOKENS_EXPIRE_MS, seconds_of};
+use self::revocations::{Kind, Parent};
 pub use self::revocations::{LIFETIME_S_MAX, SHORT_LIFETIME_S_MAX};
 pub(crate) use self::usage::{TenantUsages, covered_sessions, znode_overhead};
 use crate::acl::{is_super, tenant_hash};
@@ -231,7 +231,11 @@ impl Tree {
         let Some(revocations) = Arc::make_mut(&mut self.tenants).revocations_mut(parent) else { return };
         revocations.creations = znode.map_or(0, Znode::creations);
         revocations.created_s = znode.map_or(0, |znode| seconds_of(znode.stat().ctime_ms));
-        revocations.are_of_tenant = parent != ALL;
+        revocations.parent = match znode.and_then(|znode| Some((znode, RecordData::parse(znode.bytes())?))) {
+            Some((znode, record)) if znode.stat().czxid == record.id.0 => Parent::NewTenant,
+            Some(_) => Parent::ReturnedTenant,
+            None => Parent::All,
+        };
     }
 
     fn update_checkpoint(&mut self, parent: &str, found: Option<ZnodeId>) {

@@ -23,6 +23,7 @@ impl Preparation<'_> {
             // A pending txn changes these znodes. The next attempt sees its result.
             return Ok(());
         }
+        self.create_if_missing(reserved::TENANT_REGISTRY, &Acl::new(Vec::new()))?;
         self.create_if_missing(&parent, &Acl::new(Vec::new()))?;
         let mut unextended = revocations.unextended();
         while self.ops.len() < OPS_PER_TXN
@@ -81,8 +82,8 @@ impl Tree {
     /// Whether a leader that accepts long-lived tokens has to extend revocations, or to renew a checkpoint.
     #[must_use]
     pub fn needs_checkpoint(&self, wall_ms: i64) -> bool {
-        // Without a registry, some members may not support one.
-        self.lookup(reserved::TENANT_REGISTRY).is_some() && self.due_for_checkpoint(wall_ms).next().is_some()
+        // An empty tree stays empty: its server may yet join an ensemble, or get the checkpoints of a backup.
+        self.znode_count() > reserved::PATHS.len() && self.due_for_checkpoint(wall_ms).next().is_some()
     }
 
     fn due_for_checkpoint(&self, wall_ms: i64) -> impl Iterator<Item = (&str, &Revocations)> {

@@ -50,7 +50,7 @@ pub(crate) struct Revocations {
     /// The revocations of each subject, sorted. A revocation is a time in seconds since the Unix epoch: tokens that
     /// were issued until then are refused. The empty subject stands for all subjects.
     by_subject: BTreeMap<String, Vec<u64>>,
-    by_number: BTreeMap<u64, (Kind, u64)>,
+    by_number: BTreeMap<u64, Kind>,
     pub(super) checkpoint: Option<Checkpoint>,
     /// A restore has numbered the znodes anew, and has thereby closed any gap.
     pub(super) is_restored: bool,
@@ -58,7 +58,18 @@ pub(crate) struct Revocations {
     pub(super) creations: u64,
     /// When their parent was created or restored; 0 without one.
     pub(super) created_s: u64,
-    pub(super) are_of_tenant: bool,
+    pub(super) parent: Parent,
+}
+
+/// The znode that has the revocations as its children.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Parent {
+    #[default]
+    All,
+    /// The record of a tenant, which is as old as the tenant.
+    NewTenant,
+    /// The record of a tenant that was restored, or has got the name of a deleted one.
+    ReturnedTenant,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,7 +92,7 @@ impl Revocations {
     }
 
     pub(super) fn add(&mut self, number: u64, kind: Kind, subject: &str, until_s: u64) {
-        self.by_number.insert(number, (kind, until_s));
+        self.by_number.insert(number, kind);
         let seconds = self.by_subject.entry(String::from(subject)).or_default();
         let at = seconds.partition_point(|second| *second <= until_s);
         seconds.insert(at, until_s);
@@ -117,12 +128,12 @@ impl Revocations {
     /// The numbers of the revocations that last only 8 days, in order.
     pub(crate) fn unextended(&self) -> impl Iterator<Item = u64> {
         let later = self.by_number.range(self.extended_below()..);
-        later.filter(|(_, (kind, _))| *kind != Kind::Extended).map(|(number, _)| *number)
+        later.filter(|(_, kind)| **kind != Kind::Extended).map(|(number, _)| *number)
     }
 
     fn has_gap(&self) -> bool {
         let mut first = self.extended_below();
-        if let Some((number, _)) = self.by_number.range(first..).rfind(|(_, (kind, _))| *kind == Kind::OfAll) {
+        if let Some((number, _)) = self.by_number.range(first..).rfind(|(_, kind)| **kind == Kind::OfAll) {
             first = *number;
         }
         let has_later_checkpoint = self.current_checkpoint().is_some_and(|checkpoint| checkpoint.number >= first);
@@ -130,39 +141,23 @@ impl Revocations {
         first + present < self.creations
     }
 
-    fn first_until_s(&self) -> Option<u64> {
-        self.by_number.get(&0).map(|(_, until_s)| *until_s)
-    }
-
     /// Whether a revocation may have expired before the last restore, without being extended.
-    fn may_hide_gap(&self) -> bool {
-        match self.checkpoint {
-            Some(checkpoint) => {
-                self.is_restored && self.created_s > checkpoint.complete_s + RENEWAL_S + SHORT_LIFETIME_S_MAX
-            }
-            // The parent is as old as its first revocation, unless a restore has created it.
-            None => self.first_until_s() != Some(self.created_s),
-        }
+    fn may_hide_gap(&self, checkpoint: Checkpoint) -> bool {
+        self.is_restored && self.created_s > checkpoint.complete_s + RENEWAL_S + SHORT_LIFETIME_S_MAX
     }
 
     /// The first second whose long-lived tokens are accepted.
     pub(crate) fn valid_from_s(&self, now_s: u64) -> u64 {
-        // A parent that is newer than a revocation has the time of a restore, not that of the tenant's creation.
-        let has_older_revocation = self.first_until_s().is_some_and(|until_s| until_s < self.created_s);
-        let recorded_s = match self.checkpoint {
-            Some(checkpoint) => checkpoint.valid_from_s,
-            None if self.are_of_tenant && !has_older_revocation => {
-                self.created_s.saturating_sub(CLOCK_DIFFERENCE_S_MAX)
+        let recorded_s = match (self.checkpoint, self.parent) {
+            (Some(checkpoint), _) if self.may_hide_gap(checkpoint) => {
+                checkpoint.valid_from_s.max(unaffected_from_s(self.created_s))
             }
-            None => 0,
+            (Some(checkpoint), _) => checkpoint.valid_from_s,
+            (None, Parent::NewTenant) => self.created_s.saturating_sub(CLOCK_DIFFERENCE_S_MAX),
+            (None, Parent::ReturnedTenant) => unaffected_from_s(self.created_s),
+            (None, Parent::All) => 0,
         };
-        if self.has_gap() {
-            recorded_s.max(unaffected_from_s(now_s))
-        } else if self.may_hide_gap() {
-            recorded_s.max(unaffected_from_s(self.created_s))
-        } else {
-            recorded_s
-        }
+        if self.has_gap() { recorded_s.max(unaffected_from_s(now_s)) } else { recorded_s }
     }
 }
 

@@ -115,24 +115,39 @@ fn token_is_not_older_than_its_tenant() {
 }
 
 #[test]
-fn restore_hides_no_forgotten_revocation_in_an_ensemble_without_a_checkpoint() {
-    for has_later_one in [false, true] {
+fn restore_during_a_rollback_hides_no_forgotten_revocation_in_an_ensemble_without_tenants() {
+    for (days, accepts_others) in [(0, true), (9, false)] {
         let mut ensemble = TestEnsemble::new();
         pass_days(&mut ensemble, 100);
+        assert!(!ensemble.extend_revocations(), "an empty tree stays empty");
+        ensemble.must(create("/data"));
         let [leaked, bystander] = ["leaked", "other"].map(|subject| sign(&ensemble, subject));
         let backup = ensemble.backup();
         pass_days(&mut ensemble, 30);
+        extend(&mut ensemble);
         revoke(&mut ensemble, None, Some("leaked"));
-        assert!(is_accepted(&ensemble, &bystander));
-        pass_days(&mut ensemble, 9);
-        if has_later_one {
-            revoke(&mut ensemble, None, Some("later"));
-            pass_days(&mut ensemble, 0);
-        }
+        pass_days(&mut ensemble, days);
+        revoke(&mut ensemble, None, Some("later"));
         ensemble.restore_whole(&backup);
         extend(&mut ensemble);
         assert!(!is_accepted(&ensemble, &leaked));
+        assert_eq!(is_accepted(&ensemble, &bystander), accepts_others);
     }
+}
+
+#[test]
+fn restored_tenant_without_a_checkpoint_keeps_the_tokens_of_the_last_week() {
+    let mut ensemble = TestEnsemble::new();
+    pass_days(&mut ensemble, 100);
+    let earlier = sign(&ensemble, "billing");
+    pass_days(&mut ensemble, 9);
+    create_shop(&mut ensemble);
+    let backup = ensemble.backup();
+    let later = sign(&ensemble, "billing");
+    pass_days(&mut ensemble, 2);
+    ensemble.restore_whole(&backup);
+    extend(&mut ensemble);
+    assert!(!is_accepted(&ensemble, &earlier) && is_accepted(&ensemble, &later));
 }
 
 #[test]
