@@ -49,11 +49,14 @@ async fn exposed_metrics(rest: &RestClient, headers: &[(&str, &str)]) -> Metrics
     metrics
 }
 
-/// The metrics of a server with a tenant. The server measures its tenants once a second.
+/// The metrics of a server with a tenant, and a long-lived token in use. The server measures its tenants once a second.
 async fn metrics_with_tenant() -> Metrics {
     let files = AuthFiles::create();
+    let auth_file = files.dir().join("auth.toml");
+    let rules = fs::read_to_string(&auth_file).unwrap();
+    fs::write(auth_file, rules.replace("[issuer.local]\n", "[issuer.local]\nlifetime_max = \"30d\"\n")).unwrap();
     let server = files.start_server();
-    let token = files.mint("--subject operator --scope cluster:read,cluster:admin");
+    let token = files.mint("--subject operator --scope cluster:read,cluster:admin --ttl 30d");
     let client =
         Client::builder().addresses([server.address("grpc")]).request_timeout(WAIT_MAX).token(token.as_str()).build();
     client.create_tenant("shop").await.unwrap();
@@ -88,7 +91,7 @@ async fn dashboard_and_alerts_use_existing_metrics() {
             let expected_sources = match name {
                 name if name.starts_with("quorate_tenant_") => vec![&tenant_metrics],
                 // Only that server has an auth file.
-                name if name == "quorate_unusable_files" => vec![&tenant_metrics],
+                name if name == "quorate_unusable_files" || name.starts_with("quorate_token_") => vec![&tenant_metrics],
                 // A separate gateway has the same metrics as the gateway in a server.
                 name if name.starts_with("quorate_gateway_") => vec![&server_metrics, &gateway_metrics],
                 _ => vec![&server_metrics],

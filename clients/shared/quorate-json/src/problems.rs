@@ -529,6 +529,13 @@ mod tests {
     }
 
     #[test]
+    fn second_ensemble_is_never_that_of_the_members() {
+        let found = judge(|all| figures(all, 1).foreign_outsider_ids = vec![4, 5]);
+        assert!(found[0].2.contains("this one, and that of servers 4, 5"), "{found:?}");
+        assert!(judge(|all| figures(all, 1).foreign_outsider_ids = vec![2, 3]).is_empty());
+    }
+
+    #[test]
     fn old_data_is_offered_with_the_need_for_its_majority() {
         let advice = |old_ids: &[u32]| {
             let recovery =

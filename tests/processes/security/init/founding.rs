@@ -39,7 +39,7 @@ fn outdated_file_is_reported_until_it_is_corrected() {
     let Some(()) = enter_own_network(vec![()], 1) else { return };
     let mut site = outgrown_ensemble();
     site.wait_for_problem("e.example", "members of servers 1, 2, 3, 4 lack servers 4, 5");
-    site.terminal.run("curl -s http://a.example:7183/metrics | grep -x 'quorate_unlisted_voters 2'");
+    site.terminal.wait_for("curl -s http://a.example:7183/metrics | grep -x 'quorate_unlisted_voters 2'");
     install_current_members(&mut site, &[&FOUNDERS[..], &LATER].concat());
     site.wait_until_healthy();
 }
@@ -61,16 +61,14 @@ fn servers_that_were_set_aside_wait_for_the_recovered_one_and_their_advice_works
 }
 
 #[test]
-fn removed_server_that_was_set_aside_begins_alone() {
+fn server_that_lists_only_itself_does_not_begin_alone_after_it_was_set_aside() {
     let Some(()) = enter_own_network(vec![()], 1) else { return };
     let mut site = Site::new();
     site.found();
-    site.terminal.run("quorate put /old data && quorate reconfig --remove 3");
-    site.terminal.wait_for("! grep '^3 =' .machines/c.example/var/lib/quorate/peer-addresses.toml");
+    site.terminal.run("quorate reconfig --remove 3");
     site.run_on(&["c.example"], "systemctl stop quorate && quorate set-aside /var/lib/quorate");
     site.run_on(&["c.example"], &format!("sed -i '/^member.[12]/d' /etc/quorate/quorate.toml && {START}"));
-    site.wait_until_ready(&["c.example"]);
-    site.terminal.run_failing("quorate --server https://c.example:7181 get /old", 3, "/old");
+    site.wait_for_problem("c.example", "--initialize");
 }
 
 #[test]

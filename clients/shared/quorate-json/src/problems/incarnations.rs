@@ -56,13 +56,17 @@ impl Ensemble {
     }
 
     fn of_second_ensemble(&self) -> Option<ClusterProblem> {
-        let outsiders = || self.figures().flat_map(|(_, figures)| figures.foreign_outsider_ids.iter().copied());
-        outsiders().next()?;
+        let reported = self.figures().flat_map(|(_, figures)| figures.foreign_outsider_ids.iter().copied());
+        // A member with foreign data reports this very ensemble as the other one.
+        let is_outsider = |id: &u32| self.status.members.iter().all(|member| member.server_id != *id);
+        let outsiders: BTreeSet<u32> = reported.filter(is_outsider).collect();
+        outsiders.first()?;
         let text = format!(
             "there are two ensembles with this name, and clients may write to both: this one, and that of {}. Stop the \
              one whose data you do not want. On each of its hosts, run `quorate set-aside DATA_DIR`. Then list all \
-             servers in `member` everywhere, and start them. `quorate export` saves the writes that this drops",
-            name_servers(outsiders())
+             servers in `member` everywhere, and start them. `quorate export` saves the writes that this drops. This \
+             report stays for ten minutes after the other servers have stopped",
+            name_servers(outsiders.into_iter())
         );
         Some(problem(Critical, None, "operating/wrong-data.md#two-ensembles", text))
     }

@@ -27,9 +27,7 @@ pub(super) fn find_data_of(ensemble: &Ensemble, data_dir: &Path) -> Option<PathB
 }
 
 fn is_of(ensemble: &Ensemble, directory: &Path) -> bool {
-    let members = recorded_addresses::members(directory);
-    // A server that was removed is free to begin an ensemble of its own.
-    let had_others = members.len() > 1 && members.contains_key(&ensemble.server);
+    let had_others = recorded_addresses::members(directory).keys().any(|server| *server != ensemble.server);
     // Damaged data, too, shows that there was an ensemble.
     let meta = RealDisk::open_read_only(directory).ok().and_then(Storage::read_meta);
     let had_leader = meta.is_none_or(|meta| meta.cluster_id == ensemble.cluster && meta.accepted_epoch > Epoch(0));
