@@ -66,8 +66,10 @@ func (c *core) send(ctx *callContext, connection *connection, token string, call
 		stalledAt = connection.transfers.dueAfterSending(stalledAt, stallTimeout)
 		isSent, err = c.sendUnary(ctx, connection, token, call, stalledAt, stallTimeout)
 	}
-	if err == nil {
+	if err == nil || isSent && err.cause == nil && err.Reason != ErrConnectionLost {
 		link.recordAnsweredCall(connection, startedAt)
+	}
+	if err == nil {
 		return nil
 	}
 	if isSent && call.isWrite() {

@@ -310,7 +310,7 @@ func TestUnaryCallThatStallsBringsChannelsBack(t *testing.T) {
 }
 
 func TestStallBehindABacklogTakesTheBalancedConnection(t *testing.T) {
-	hasBacklog := func(gap, answeredAgo time.Duration) (found bool) {
+	hasBacklog := func(gap, answeredAgo, keepAliveDueAgo time.Duration) (found bool) {
 		synctest.Test(t, func(*testing.T) {
 			var c connection
 			for range 40 {
@@ -318,14 +318,18 @@ func TestStallBehindABacklogTakesTheBalancedConnection(t *testing.T) {
 				c.recordService()
 			}
 			c.answeredCallSentAt = time.Now().Add(-answeredAgo)
+			c.nextKeepAliveAt = time.Now().Add(-keepAliveDueAgo)
 			found = c.hasBacklog(3 * time.Second)
 		})
 		return found
 	}
-	if !hasBacklog(100*time.Millisecond, 4*time.Second) {
+	if !hasBacklog(100*time.Millisecond, 4*time.Second, 4*time.Second) {
 		t.Error("no backlog, although no call has overtaken the replies")
 	}
-	if hasBacklog(100*time.Millisecond, 2*time.Second) || hasBacklog(600*time.Millisecond, 4*time.Second) {
+	if hasBacklog(100*time.Millisecond, 2*time.Second, time.Hour) || hasBacklog(600*time.Millisecond, time.Hour, time.Hour) {
 		t.Error("a backlog, although a call has overtaken the replies, or they pause")
+	}
+	if hasBacklog(100*time.Millisecond, time.Hour, 2*time.Second) {
+		t.Error("a backlog, although the next keep-alive is not overdue")
 	}
 }

@@ -52,8 +52,11 @@ type connection struct {
 	// last pause.
 	servedAt  time.Time
 	busySince time.Time
-	// answeredCallSentAt is the latest time at which a call or a keep-alive was sent that has its reply.
+	// answeredCallSentAt is the latest time at which a call was sent that has its reply.
 	answeredCallSentAt time.Time
+	// nextKeepAliveAt is when the keep-alive is due that follows the last answered one. Until then, the lack of answers
+	// is no sign of a backlog.
+	nextKeepAliveAt time.Time
 	// resumable has the watches, followed leaders and keep-alive streams, each with the server in its last header.
 	resumable map[*stream]uint32
 	// lastCallAt is the start of the last call, by the clock of sessions.
@@ -86,7 +89,7 @@ func (c *connection) hasOtherServer(within time.Duration) bool {
 // new connection gets rid of those.
 func (c *connection) hasBacklog(within time.Duration) bool {
 	isBusy := time.Since(c.servedAt) < backlogPause && time.Since(c.busySince) >= within/2
-	return isBusy && time.Since(c.answeredCallSentAt) > within
+	return isBusy && time.Since(c.answeredCallSentAt) > within && time.Since(c.nextKeepAliveAt) > within
 }
 
 // recordService notes a reply of a server that has a leader.

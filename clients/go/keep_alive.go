@@ -104,7 +104,8 @@ func (s *Session) runKeepAlive() (replies int, err *Error) {
 		}
 		if sentAt, isAwaited := unanswered.answerOldest(); isAwaited {
 			s.life.confirm(sentAt.Add(s.timeout))
-			stream.link.recordAnsweredCall(stream.connection, time.Now().Add(sentAt.Sub(now())))
+			untilNext := sentAt.Add(s.keepAliveInterval()).Sub(now())
+			stream.link.recordAnsweredKeepAlive(stream.connection, time.Now().Add(untilNext))
 		}
 	}
 }

@@ -295,7 +295,16 @@ func (l *link) record(c *connection, header *quoratepb.ReplyHeader) {
 	}
 }
 
-// recordAnsweredCall notes that a call or a keep-alive has its reply.
+// recordAnsweredKeepAlive notes that a keep-alive has its reply, and when the next one is due.
+func (l *link) recordAnsweredKeepAlive(c *connection, nextAt time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if nextAt.After(c.nextKeepAliveAt) {
+		c.nextKeepAliveAt = nextAt
+	}
+}
+
+// recordAnsweredCall notes that a call has its reply.
 func (l *link) recordAnsweredCall(c *connection, sentAt time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -537,6 +537,10 @@ def test_stall_behind_a_backlog_takes_the_balanced_connection(clock, gap, is_ove
         servers.record_service(clock.now)
     servers.record_answered_call(clock.now - (2 if is_overtaken else 4))
     assert servers.has_other(3) == is_kept
+    servers.record_answered_keep_alive(clock.now - 14, 10)
+    assert servers.has_other(3) == is_kept
+    servers.record_answered_keep_alive(clock.now - 12, 10)
+    assert servers.has_other(3), "the next keep-alive is not overdue"
 
 
 def send_as(server_id, peer, stream_id, message):

@@ -139,6 +139,7 @@ export class Attempt {
   /** Reports an error that is the reply on a Channel. */
   onErrorReply(reply: WireError, zxid: bigint, now: number): void {
     if (!this.#end(now)) return;
+    this.connection.servers?.recordAnsweredCall(this.#waitsSince);
     const { reason } = errorOfMessage(reply);
     const maybeApplied = this.isInDoubt && (reply.maybeApplied ?? UNDECIDED.has(reason));
     const error = errorOfMessage(reply, { zxid: zxid === 0n ? undefined : zxid, maybeApplied });

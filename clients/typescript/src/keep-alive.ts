@@ -74,7 +74,7 @@ export async function* keepAlive(
         if (end) throw end;
         const sentAt = latest?.answerOldest();
         if (sentAt === undefined) return [];
-        replyingServers?.recordAnsweredCall(performance.now() - (now() - sentAt));
+        replyingServers?.recordAnsweredKeepAlive(performance.now() - (now() - sentAt), intervalMs);
         // The server received the request after `sentAt`.
         return [sentAt + timeoutMs];
       },

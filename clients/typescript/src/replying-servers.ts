@@ -37,6 +37,8 @@ export class ReplyingServers {
   #busySince = -Infinity;
   /** The latest time at which a call or a keep-alive was sent that has its reply. */
   #answeredCallSentAt = -Infinity;
+  /** When the keep-alive is due that follows the last answered one. */
+  #nextKeepAliveAt = -Infinity;
   /** The last time at which a stream has stalled. */
   #stalledAt = -Infinity;
 
@@ -56,6 +58,12 @@ export class ReplyingServers {
 
   recordAnsweredCall(sentAt: number): void {
     this.#answeredCallSentAt = Math.max(this.#answeredCallSentAt, sentAt);
+  }
+
+  /** Until the next keep-alive is sent, the lack of answers is no sign of a backlog. */
+  recordAnsweredKeepAlive(sentAt: number, intervalMs: number): void {
+    this.recordAnsweredCall(sentAt);
+    this.#nextKeepAliveAt = Math.max(this.#nextKeepAliveAt, sentAt + intervalMs);
   }
 
   /**
@@ -84,7 +92,7 @@ export class ReplyingServers {
   hasOtherServer(withinMs: number): boolean {
     const now = performance.now();
     const isBusy = now - this.#servedAt < BACKLOG_PAUSE_MS && now - this.#busySince >= withinMs / 2;
-    const hasBacklog = isBusy && now - this.#answeredCallSentAt > withinMs;
+    const hasBacklog = isBusy && now - Math.max(this.#answeredCallSentAt, this.#nextKeepAliveAt) > withinMs;
     return this.#isBalanced && now - this.#servedAt < withinMs && !hasBacklog;
   }
 }

@@ -494,7 +494,7 @@ test("a watch that has not started is replaced when another stream stalls", asyn
 });
 
 test("a stall behind a backlog takes the balanced connection", () => {
-  const isKept = (gapMs: number, answeredAgoMs: number) => {
+  const isKept = (gapMs: number, answeredAgoMs: number, intervalMs = 0) => {
     const servers = new ReplyingServers();
     for (let count = 40; count >= 0; count--) {
       servers.record(
@@ -503,10 +503,11 @@ test("a stall behind a backlog takes the balanced connection", () => {
         performance.now() - count * gapMs,
       );
     }
-    servers.recordAnsweredCall(performance.now() - answeredAgoMs);
+    servers.recordAnsweredKeepAlive(performance.now() - answeredAgoMs, intervalMs);
     return servers.hasOtherServer(3_000);
   };
   assert.deepEqual([isKept(100, 4_000), isKept(100, 2_000), isKept(600, 4_000)], [false, true, true]);
+  assert.deepEqual([isKept(100, 14_000, 10_000), isKept(100, 12_000, 10_000)], [false, true]);
 });
 
 test("a watch that has not started is replaced once its connection turns out to be balanced", async (context) => {

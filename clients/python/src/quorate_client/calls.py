@@ -314,6 +314,8 @@ class Calls:
             context.connections.record_reply(connection, context.stall_timeout, is_looking=call.is_looking)
             return call.result()
         error = _error_of(call, has_stalled=has_stalled)
+        if call.is_sent and error is call.error and error.reason != "CONNECTION_LOST":  # the error is a server's reply
+            connection.servers.record_answered_call(call.owed_since)
         self._record_failure(connection, call, error)
         raise error
 

@@ -61,7 +61,8 @@ class KeepAlives:
                 if self._unanswered:
                     self._awaited_since = time.monotonic()
                     sent_at = self._unanswered.popleft()
-                    self._stream.servers.record_answered_call(time.monotonic() - (now() - sent_at))
+                    age = now() - sent_at
+                    self._stream.servers.record_answered_keep_alive(time.monotonic() - age, self._interval)
                     return sent_at
             elif self._time_to_stall() <= 0:
                 raise await self._stream.fail(QuorateError("CONNECTION_LOST", "the server stopped replying"))

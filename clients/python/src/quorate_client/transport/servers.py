@@ -32,6 +32,7 @@ class Servers:
         self.stalled_at = -math.inf
         """The last time at which a stream has stalled."""
         self._busy_since = -math.inf  # the first reply after the last pause
+        self._next_keep_alive_at = -math.inf  # after the last one that has its reply
         self._first_id = 0
         self._given_up: dict[int, Future[None]] = {}
 
@@ -43,7 +44,7 @@ class Servers:
     def _has_backlog(self, within: float) -> bool:
         now = time.monotonic()
         is_busy = now - self.served_at < BACKLOG_PAUSE and now - self._busy_since >= within / 2
-        return is_busy and now - self.answered_call_sent_at > within
+        return is_busy and now - max(self.answered_call_sent_at, self._next_keep_alive_at) > within
 
     def given_up(self, server_id: int) -> Future[None]:
         """Returns a future that is done when the client next gives up this server, and keeps the connection."""
@@ -68,6 +69,11 @@ class Servers:
 
     def record_answered_call(self, sent_at: float) -> None:
         self.answered_call_sent_at = max(self.answered_call_sent_at, sent_at)
+
+    def record_answered_keep_alive(self, sent_at: float, interval: float) -> None:
+        """Until the next keep-alive is sent, the lack of answers is no sign of a backlog."""
+        self.record_answered_call(sent_at)
+        self._next_keep_alive_at = max(self._next_keep_alive_at, sent_at + interval)
 
     def record_reply(self, header: Message) -> None:
         self.record_id(header.server_id)

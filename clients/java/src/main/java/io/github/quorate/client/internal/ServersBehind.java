@@ -30,12 +30,16 @@ final class ServersBehind {
   /** The first reply after the last pause. */
   private long busySince;
 
-  /** The latest time at which a call or a keep-alive was sent that has its reply. */
+  /** The latest time at which a call was sent that has its reply. */
   private long answeredCallSentAt;
+
+  /** When the keep-alive is due that follows the last answered one. */
+  private long nextKeepAliveAt;
 
   ServersBehind(LongSupplier nanoTime) {
     this.nanoTime = nanoTime;
     answeredCallSentAt = nanoTime.getAsLong();
+    nextKeepAliveAt = answeredCallSentAt;
   }
 
   /**
@@ -56,6 +60,13 @@ final class ServersBehind {
       }
       hasServed = true;
       servedAt = now;
+    }
+  }
+
+  /** Until the next keep-alive is sent, the lack of answers is no sign of a backlog. */
+  synchronized void recordAnsweredKeepAlive(long nextAt) {
+    if (nextAt - nextKeepAliveAt > 0) {
+      nextKeepAliveAt = nextAt;
     }
   }
 
@@ -96,7 +107,8 @@ final class ServersBehind {
     long now = nanoTime.getAsLong();
     long withinNanos = within.toNanos();
     boolean isBusy = now - servedAt < BACKLOG_PAUSE_NANOS && now - busySince >= withinNanos / 2;
-    boolean hasBacklog = isBusy && now - answeredCallSentAt > withinNanos;
+    long unansweredNanos = Math.min(now - answeredCallSentAt, now - nextKeepAliveAt);
+    boolean hasBacklog = isBusy && unansweredNanos > withinNanos;
     return isBalanced && hasServed && now - servedAt < withinNanos && !hasBacklog;
   }
 }

@@ -226,7 +226,8 @@ public final class SessionKeeper implements AutoCloseable {
     }
     if (sentAt != null) {
       health.extendUntil(sentAt + timeout.toNanos());
-      connection.servers().recordAnsweredCall(System.nanoTime() - (clock.getAsLong() - sentAt));
+      long untilNext = sentAt + interval().toNanos() - clock.getAsLong();
+      connection.servers().recordAnsweredKeepAlive(System.nanoTime() + untilNext);
     }
   }
 

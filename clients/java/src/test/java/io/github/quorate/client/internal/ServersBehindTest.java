@@ -8,21 +8,43 @@ import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
 
 class ServersBehindTest {
-  @Test
-  void stallBehindABacklogTakesTheConnection() {
-    assertFalse(isKept(Duration.ofMillis(100), Duration.ofSeconds(4)));
-    assertTrue(isKept(Duration.ofMillis(100), Duration.ofSeconds(2)));
-    assertTrue(isKept(Duration.ofMillis(600), Duration.ofSeconds(4)));
-  }
+  private static final Duration WITHIN = Duration.ofSeconds(3);
 
-  private static boolean isKept(Duration gap, Duration answeredAgo) {
-    var now = new AtomicLong();
-    var servers = new ServersBehind(now::get);
-    for (int count = 0; count < 40; count++) {
+  private final AtomicLong now = new AtomicLong();
+  private final ServersBehind servers = new ServersBehind(now::get);
+
+  private void receiveReplies(Duration gap) {
+    for (int count = 0; count < 80; count++) {
       now.addAndGet(gap.toNanos());
       servers.record(1 + count % 2, /* isServing= */ true);
     }
-    servers.recordAnsweredCall(now.get() - answeredAgo.toNanos());
-    return servers.hasOther(Duration.ofSeconds(3));
+  }
+
+  private long secondsAgo(int seconds) {
+    return now.get() - Duration.ofSeconds(seconds).toNanos();
+  }
+
+  @Test
+  void repliesThatPauseAreNoBacklog() {
+    receiveReplies(Duration.ofMillis(600));
+    assertTrue(servers.hasOther(WITHIN));
+  }
+
+  @Test
+  void backlogTakesTheConnectionUnlessACallOvertakesIt() {
+    receiveReplies(Duration.ofMillis(100));
+    servers.recordAnsweredCall(secondsAgo(4));
+    assertFalse(servers.hasOther(WITHIN));
+    servers.recordAnsweredCall(secondsAgo(2));
+    assertTrue(servers.hasOther(WITHIN));
+  }
+
+  @Test
+  void backlogTakesTheConnectionOnlyOnceAKeepAliveIsOverdue() {
+    receiveReplies(Duration.ofMillis(100));
+    servers.recordAnsweredKeepAlive(secondsAgo(4));
+    assertFalse(servers.hasOther(WITHIN));
+    servers.recordAnsweredKeepAlive(secondsAgo(2));
+    assertTrue(servers.hasOther(WITHIN));
   }
 }
