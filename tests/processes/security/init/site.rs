@@ -95,6 +95,10 @@ impl Site {
             if text.contains("When all servers run") || text.contains("is up to date") {
                 self.wait_until_ready(hosts);
             }
+            if text.contains("is up to date") {
+                let pending = r#"grep -E '"(amnesiac|synchronizing)":true' <<< "$members""#;
+                self.terminal.wait_for(&format!("members=$(quorate members --output json) && ! {pending}"));
+            }
             let printed = self.terminal.run(&command);
             assert!(!printed.contains("warning") && !printed.contains("quorate:"), "{command}: {printed}");
             count += usize::from(!command.starts_with("scp "));
