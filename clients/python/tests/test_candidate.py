@@ -91,7 +91,9 @@ def test_stands_again_after_losing_its_place_or_the_leadership(quorate, start, c
     quorate.end_sessions()
     assert service.next() == "stopping"
     assert service.next().is_held
-    assert [record.message.partition(" path")[0] for record in caplog.records] == ["candidate stands again"] * 3
+    # The candidate closes its session if it sees the deletion of its znode before the end of the session.
+    lines = [line for line in caplog.messages if not line.startswith("session lost: a server reported")]
+    assert [line.partition(" path")[0] for line in lines] == ["candidate stands again"] * 3
 
 
 def test_close_releases_when_the_work_has_returned(quorate, start, monkeypatch, caplog):

@@ -84,6 +84,10 @@ class Connections:
         """The number of addresses."""
         return len(self._addresses)
 
+    @property
+    def reactor(self) -> Reactor:
+        return self._reactor
+
     def usable(self) -> Connection | None:
         """Returns the connection, if there is one that takes calls."""
         current = self._current

@@ -80,7 +80,7 @@ class Session(Znodes):
         self.timeout: float = opened.timeout_ms / 1000
         """The granted timeout in seconds."""
         self._credential = _credential(opened)
-        self._state = SessionState(self.timeout, sent_at)
+        self._state = SessionState(self.timeout, sent_at, self._log_loss)
         super().__init__(calls.in_session(self._credential, self._state))
         self._changed = Signal()
         self._lock = threading.RLock()  # a signal handler can close the session while its thread does
@@ -207,12 +207,14 @@ class Session(Znodes):
         """Sends keep-alives until the session has ended, on one stream after another."""
         context, interval, failures = self._calls.context, self.timeout / 3, 0
         backoff = retry.RETRY
+        stop_clock_checks = self.runtime.start_timer(self._state.check_clock, context.connections.reactor)
         try:
             while self._state.end is None:
                 try:
                     wait = backoff.random_wait(failures)
                     failures += 1
                     stream = await Stream.open(context, messages.KEEP_ALIVE, wait + interval, wait=wait)
+                    stream.on_failure = self._state.on_failure
                     keep_alives = KeepAlives(stream, self._credential, interval, self._on_queued)
                     try:
                         while self._state.end is None:
@@ -223,6 +225,7 @@ class Session(Znodes):
                         stream.close()
                 except QuorateError as error:
                     log.debug("keep-alive failed session=%#x error=%s", self.id, error)
+                    self._state.on_failure(error)
                     if error.reason in ("SESSION_EXPIRED", "SESSION_MOVED", "CLOSED"):
                         self._end(error)
                         context.sessions.discard(self)
@@ -231,6 +234,7 @@ class Session(Znodes):
                         self._state.on_break()
                         self._changed.notify()
         finally:
+            stop_clock_checks()
             self._roll_call.stop()
             self._end(QuorateError("CLOSED", "the session is not kept alive any more: open another one"))
 
@@ -244,6 +248,7 @@ class Session(Znodes):
             self._on_reply(await touch(context, self._credential, interval))
         except QuorateError as error:
             log.debug("keep-alive on a second connection failed session=%#x error=%s", self.id, error)
+            self._state.on_failure(error)
             if error.reason == "SESSION_EXPIRED" and not self.has_ended:
                 self._end(error)
                 context.sessions.discard(self)
@@ -252,10 +257,15 @@ class Session(Znodes):
                 self._changed.notify()
 
     def _on_reply(self, sent_at: float) -> None:
+        self._state.notice_timeout()  # logs outside of the lock, which a signal handler may need
         with self._lock:  # replies come on two connections
             self._state.on_reply(sent_at)
         self._changed.notify()
 
     def _end(self, error: QuorateError) -> None:
-        self._state.end = self._state.end or error
+        self._state.on_end(error)
         self._changed.notify()
+
+    def _log_loss(self, cause: str) -> None:
+        if self.runtime.is_open:  # in a forked process, the session belongs to the parent
+            log.warning("session lost: %s session=%#x", cause, self.id)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import time
 import weakref
+from collections.abc import Callable
 
 from quorate_client.calls import STALL_TOLERANCE, Context
 from quorate_client.errors import QuorateError
@@ -32,6 +33,8 @@ class Stream:
         self.servers = connection.servers
         self.served_within = context.stall_timeout
         """If the stream fails, a balanced connection stays if one of its servers has served within this time."""
+        self.on_failure: Callable[[QuorateError], None] = lambda error: None
+        """Gets the original error at once. `fail` may wait for a newer token, and then return another error."""
         self._context = context
         self._connection = connection
         self._method = method
@@ -159,6 +162,7 @@ class Stream:
         # Watches that have not started must not end each other.
         has_stalled = self._message is not None and (self._server_id != 0 or self._method is not WATCH)
         self.close()
+        self.on_failure(error)
         # Servers of the first release reject a newer token as an unknown request.
         is_rejected = error.reason == "BAD_ARGUMENTS" and self._newest_token != self._first_token
         credentials, timeout = self._context.credentials, self._context.timeout

@@ -10,11 +10,12 @@ import asyncio
 import logging
 import os
 from abc import ABC, abstractmethod
-from collections.abc import Coroutine, Sequence
+from collections.abc import Callable, Coroutine, Sequence
 from typing import Any, TypeVar
 
 from quorate_client.errors import QuorateError
 from quorate_client.future import Future
+from quorate_client.transport.reactor import Reactor
 
 T = TypeVar("T")
 
@@ -46,6 +47,13 @@ class Runtime(ABC):
         """Runs a coroutine in the background, until it is done or cancelled, or the runtime is closed.
 
         If no thread can be started for it, brief work is done at once, and other work fails with `CLOSED`.
+        """
+
+    @abstractmethod
+    def start_timer(self, action: Callable[[], float], reactor: Reactor) -> Callable[[], None]:
+        """Calls `action` soon, and again after each delay that it returns. Returns a function that stops the timer.
+
+        The timer needs no thread of its own, and is late whenever background work cannot run. `action` must not wait.
         """
 
     @abstractmethod

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Coroutine
+from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from typing import Any, TypeVar
 
 from quorate_client.future import Future
 from quorate_client.runtime import Runtime, Task
+from quorate_client.transport.reactor import Reactor
 
 T = TypeVar("T")
 
@@ -30,6 +31,21 @@ class EventLoop(Runtime):
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         return LoopTask(task)
+
+    def start_timer(self, action: Callable[[], float], reactor: Reactor) -> Callable[[], None]:
+        """Uses the event loop, because the reactor's thread continues while a coroutine blocks the loop."""
+        loop = asyncio.get_running_loop()
+        timer: asyncio.TimerHandle
+
+        def fire() -> None:
+            nonlocal timer
+            timer = loop.call_later(action(), fire)
+
+        def stop() -> None:
+            timer.cancel()
+
+        timer = loop.call_later(0, fire)
+        return stop
 
     async def wait_any(self, *futures: Future[Any], timeout: float | None = None) -> bool:
         self.ensure_open()

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import threading
-from collections.abc import Coroutine
+from collections.abc import Callable, Coroutine
 from contextvars import ContextVar
 from typing import Any, TypeVar
 
 from quorate_client.errors import QuorateError
 from quorate_client.future import Future
 from quorate_client.runtime import Runtime, Task
-from quorate_client.transport.reactor import start_thread
+from quorate_client.transport.reactor import Reactor, start_thread
 
 T = TypeVar("T")
 
@@ -39,6 +39,13 @@ class Threads(Runtime):
                 work.close()
                 task.fail(QuorateError("CLOSED", str(error)))
         return task
+
+    def start_timer(self, action: Callable[[], float], reactor: Reactor) -> Callable[[], None]:
+        def fire() -> None:
+            reactor.set_timer(fire, action())
+
+        reactor.submit(fire)
+        return lambda: reactor.submit(reactor.cancel_timer, fire)
 
     async def wait_any(self, *futures: Future[Any], timeout: float | None = None) -> bool:
         self.ensure_open()
