@@ -2,6 +2,7 @@ package quorate
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"google.golang.org/grpc"
@@ -20,9 +21,9 @@ var errGoneAway = newError(ErrConnectionLost, "the other end has asked for a new
 // third of the timeout, and the last third remains for the next server.
 func (s *Session) keepAliveInterval() time.Duration { return s.timeout / 3 }
 
-// start keeps the session alive in the background. The session is known to be alive until aliveUntil.
-func (s *Session) start(aliveUntil time.Time) {
-	s.life = newLiveness(aliveUntil)
+// start keeps the session alive in the background. It is known to be alive for its timeout after requestedAt.
+func (s *Session) start(requestedAt time.Time) {
+	s.life = newLiveness(requestedAt, s.timeout, s.log.With("session", fmt.Sprintf("%#x", s.ID())))
 	s.running, s.stop = context.WithCancel(s.closed)
 	go s.keepAlive()
 	go s.checkTimeout()
@@ -65,10 +66,12 @@ func (s *Session) keepAlive() {
 func (s *Session) runKeepAlive() (replies int, err *Error) {
 	stream, err := s.openStream(s.running)
 	if err != nil {
+		s.life.recordFailure(err)
 		return 0, err
 	}
 	defer stream.close()
 	stream.canResume = true
+	stream.onFailure = s.life.recordFailure
 	stream.timeout = min(stream.timeout, s.keepAliveInterval())
 	stream.stalled.reset(s.keepAliveInterval())
 	rpc, failure := quoratepb.NewSessionServiceClient(stream.connection.grpc).KeepAlive(stream.ctx)
@@ -103,7 +106,7 @@ func (s *Session) runKeepAlive() (replies int, err *Error) {
 			return replies, end
 		}
 		if sentAt, isAwaited := unanswered.answerOldest(); isAwaited {
-			s.life.confirm(sentAt.Add(s.timeout))
+			s.life.confirm(sentAt)
 			untilNext := sentAt.Add(s.keepAliveInterval()).Sub(now())
 			stream.link.recordAnsweredKeepAlive(stream.connection, time.Now().Add(untilNext))
 		}
@@ -153,6 +156,7 @@ func (s *Session) bypassQueue() {
 	defer cancel()
 	if err := s.touch(ctx, spare); err != nil {
 		s.log.Debug("keep-alive on a second connection failed", "session", s.ID(), "error", err)
+		s.life.recordFailure(err)
 		if s.life.remaining() <= interval {
 			s.life.suspend()
 		}
@@ -185,7 +189,7 @@ func (s *Session) touch(ctx context.Context, link *link) *Error {
 		return err
 	}
 	link.record(connection, reply.Header)
-	s.life.confirm(sentAt.Add(s.timeout))
+	s.life.confirm(sentAt)
 	return nil
 }
 

@@ -114,7 +114,8 @@ func (l *Lock) watch() {
 		return
 	}
 	if err == nil {
-		err = errDeleted
+		// After a pause, the deletion can be noticed before the loss of the session that has caused it.
+		err = l.contender.session.life.withCause(errDeleted)
 	}
 	l.cancel(err)
 	// If the session turns out to be alive, the znode would block all later contenders.

@@ -21,7 +21,7 @@ func TestLockIsLostWhileTheTokenFunctionHangs(t *testing.T) {
 			return "", errors.New("stopped")
 		}}, server)
 		session := client.sessionOf(nil, time.Second)
-		session.life = newLiveness(now().Add(time.Second))
+		session.life = newLiveness(now(), time.Second, discardLog)
 		session.running, session.stop = context.WithCancel(t.Context())
 		defer session.stop()
 		lock := &Lock{Fence: Fence{path: "/a"}, contender: &contender{session: session}}

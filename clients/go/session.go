@@ -56,7 +56,7 @@ func (c *Client) OpenSession(ctx context.Context, timeout time.Duration) (*Sessi
 				return nil, err
 			}
 		}
-		s.start(requestedAt.Add(s.timeout))
+		s.start(requestedAt)
 		return s, nil
 	}
 }

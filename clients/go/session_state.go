@@ -2,6 +2,7 @@ package quorate
 
 import (
 	"context"
+	"log/slog"
 	"sync"
 	"time"
 )
@@ -28,13 +29,16 @@ const (
 // the time at which it sent the last keep-alive with a reply; the leader counts from the time at which it heard of that
 // keep-alive. Replies to other calls prove nothing.
 type liveness struct {
+	timeout time.Duration
+	log     *slog.Logger
+
 	mu    sync.Mutex
 	state SessionState
 	// changes counts the changes of the state.
 	changes int
 	// changed is closed at the next change, and at the end of the session.
-	changed    chan struct{}
-	aliveUntil time.Time
+	changed chan struct{}
+	silence silence
 	// alive ends when the session is lost, with the reason as its cause.
 	alive context.Context
 	lose  context.CancelCauseFunc
@@ -42,8 +46,10 @@ type liveness struct {
 	end *Error
 }
 
-func newLiveness(aliveUntil time.Time) *liveness {
-	l := &liveness{state: StateConnected, changed: make(chan struct{}), aliveUntil: aliveUntil}
+// newLiveness returns the state of a session that a server has confirmed, in reply to a request from sentAt.
+func newLiveness(sentAt time.Time, timeout time.Duration, log *slog.Logger) *liveness {
+	l := &liveness{timeout: timeout, log: log, state: StateConnected, changed: make(chan struct{})}
+	l.silence = silence{confirmedAt: sentAt, checkedAt: now()}
 	l.alive, l.lose = context.WithCancelCause(context.Background())
 	return l
 }
@@ -58,15 +64,14 @@ func (l *liveness) set(state SessionState) {
 	l.changed = make(chan struct{})
 }
 
-// confirm records a reply: the session is alive at least until this time.
-func (l *liveness) confirm(until time.Time) {
+// confirm records the reply to a keep-alive: the session is alive at least for its timeout after sentAt.
+func (l *liveness) confirm(sentAt time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.end != nil || !now().Before(until) {
+	if l.end != nil || !now().Before(sentAt.Add(l.timeout)) {
 		return
 	}
-	// The reply to a later keep-alive may have come first, on another connection.
-	l.aliveUntil = later(l.aliveUntil, until)
+	l.silence.confirm(sentAt)
 	switch l.state {
 	case StateLost:
 		l.alive, l.lose = context.WithCancelCause(context.Background())
@@ -74,6 +79,13 @@ func (l *liveness) confirm(until time.Time) {
 	case StateSuspended:
 		l.set(StateReconnected)
 	}
+}
+
+// recordFailure records the error of a keep-alive.
+func (l *liveness) recordFailure(err *Error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.silence.recordFailure(err)
 }
 
 // suspend records a broken connection.
@@ -89,33 +101,76 @@ func (l *liveness) suspend() {
 func (l *liveness) remaining() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.aliveUntil.Sub(now())
+	return l.remainingLocked()
+}
+
+func (l *liveness) remainingLocked() time.Duration {
+	return l.silence.confirmedAt.Add(l.timeout).Sub(now())
 }
 
 // check records that the session is lost if its timeout has passed. It returns the time until the next check.
 func (l *liveness) check() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if remaining := l.aliveUntil.Sub(now()); remaining > 0 {
+	l.silence.checkClock()
+	if remaining := l.remainingLocked(); remaining > 0 {
 		return min(remaining, resumeDelayMax)
 	}
 	if l.state != StateLost {
-		l.lose(newError(ErrSessionExpired, "no server replied for the session's timeout: the session may have expired"))
+		cause := l.silence.verdict()
+		l.logLoss(cause)
+		l.lose(newError(ErrSessionExpired, "the session may have expired: %s", cause))
 		l.set(StateLost)
 	}
 	return resumeDelayMax
 }
 
-// finish records that the session has ended for this reason.
+// logLoss does not wait for the logger: a blocked log must not delay this loss or the next one.
+func (l *liveness) logLoss(cause string) {
+	go l.log.Warn("session lost: " + cause)
+}
+
+// finish records that the session has ended for this reason, which is [ErrClosed] if its owner has ended it.
 func (l *liveness) finish(reason *Error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.end != nil {
 		return
 	}
+	if l.state != StateLost {
+		if l.remainingLocked() <= 0 {
+			l.logLoss(l.silence.verdict())
+		} else if reason.Reason != ErrClosed {
+			l.logLoss("a server reported that it has ended")
+		}
+	}
+	if reason.Reason != ErrClosed {
+		reason = l.withCauseLocked(reason)
+	}
 	l.end = reason
 	l.lose(reason)
 	l.set(StateLost)
+}
+
+// withCause returns a copy of the error that also says why the session's timeout has passed. If the timeout has not
+// passed, or only after the end of the session, it returns the error itself.
+func (l *liveness) withCause(err *Error) *Error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.withCauseLocked(err)
+}
+
+func (l *liveness) withCauseLocked(err *Error) *Error {
+	isOverdue := l.end == nil && l.remainingLocked() <= 0
+	if !isOverdue && l.silence.cause == "" {
+		return err
+	}
+	explained := *err
+	if err.Reason == ErrSessionExpired {
+		explained.Message = "the session has expired"
+	}
+	explained.Message += ": " + l.silence.verdict()
+	return &explained
 }
 
 // ended returns the reason of the end; nil while the session may continue.

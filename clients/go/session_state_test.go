@@ -3,15 +3,18 @@ package quorate
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 )
 
+var discardLog = slog.New(slog.DiscardHandler)
+
 func TestSessionIsLostAfterItsTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		life := newLiveness(now().Add(3 * time.Second))
+		life := newLiveness(now(), 3*time.Second, discardLog)
 		lost := life.context()
 		expect := func(state SessionState) {
 			t.Helper()
@@ -23,7 +26,7 @@ func TestSessionIsLostAfterItsTimeout(t *testing.T) {
 		life.suspend()
 		expect(StateSuspended)
 		time.Sleep(time.Second)
-		life.confirm(now().Add(3 * time.Second))
+		life.confirm(now())
 		expect(StateReconnected)
 		life.suspend()
 		time.Sleep(2 * time.Second)
@@ -37,19 +40,19 @@ func TestSessionIsLostAfterItsTimeout(t *testing.T) {
 		expect(StateLost)
 
 		// The session turns out to be alive.
-		life.confirm(now().Add(3 * time.Second))
+		life.confirm(now())
 		expect(StateReconnected)
 		if life.context().Err() != nil {
 			t.Error("the next context has ended")
 		}
 		life.finish(newError(ErrSessionMoved, ""))
-		life.confirm(now().Add(3 * time.Second))
+		life.confirm(now())
 		expect(StateLost)
 	})
 }
 
 func TestLostSessionThatEndsIsReportedOnce(t *testing.T) {
-	session := &Session{life: newLiveness(now().Add(-time.Second))}
+	session := &Session{life: newLiveness(now().Add(-2*time.Second), time.Second, discardLog)}
 	session.life.check()
 	var states []SessionState
 	for state := range session.States(t.Context()) {

@@ -39,6 +39,8 @@ type stream struct {
 	serverID uint32
 	// canResume is set if the stream ends when the client gives up its server on another stream.
 	canResume bool
+	// onFailure, if set, gets the RPC's original error, before any wait for a newer token.
+	onFailure func(*Error)
 	// hasRenewed is set when a newer token was sent.
 	hasRenewed atomic.Bool
 }
@@ -96,6 +98,9 @@ func (s *stream) record(header *quoratepb.ReplyHeader) {
 // failure returns the error with which the RPC failed. If the server is the reason, the next stream uses another one.
 func (s *stream) failure(err error) *Error {
 	failure := s.core.failure(s.caller, s.ctx, err)
+	if s.onFailure != nil {
+		s.onFailure(failure)
+	}
 	_, isReplaced := s.core.authorizer.replacement(s.caller, s.token, failure)
 	// Servers of the first release reject a newer token as an unknown request.
 	if isReplaced || failure.Reason == ErrBadArguments && s.hasRenewed.Load() {
