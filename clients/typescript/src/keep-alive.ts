@@ -15,6 +15,13 @@ export interface OpenedSession {
   timeoutMs: number;
 }
 
+export interface KeepAliveObserver {
+  /** Is called twice in each interval while replies may be waiting behind a slow transfer. */
+  onQueued?: () => void;
+  /** See `StreamOptions.onStatus`. */
+  onStatus?: (error: QuorateError) => void;
+}
+
 export const keepAliveIntervalMs = ({ timeoutMs }: OpenedSession): number => timeoutMs / 3;
 
 /**
@@ -22,13 +29,13 @@ export const keepAliveIntervalMs = ({ timeoutMs }: OpenedSession): number => tim
  * at least. Throws when the stream breaks, and when the session has ended.
  *
  * Sends a keep-alive in each interval, also while earlier ones are unanswered. Their replies can wait behind a slow
- * transfer, while the requests still arrive. Calls `onQueued` twice in each interval while that may be the case.
+ * transfer, while the requests still arrive.
  */
 export async function* keepAlive(
   core: Core,
   opened: OpenedSession,
   signals: readonly (AbortSignal | undefined)[],
-  onQueued?: () => void,
+  { onQueued, onStatus }: KeepAliveObserver = {},
 ): AsyncGenerator<number, void, undefined> {
   const { credential, timeoutMs } = opened;
   const intervalMs = keepAliveIntervalMs(opened);
@@ -41,6 +48,7 @@ export async function* keepAlive(
       silenceMaxMs: timeoutMs,
       servedWithinMs: intervalMs,
       isResumable: true,
+      onStatus,
       async *requests({ token, signal, fail, transfers, servers }) {
         replyingServers = servers;
         const onStall = () => fail(new QuorateError("CONNECTION_LOST", "the server has not replied to a keep-alive"));

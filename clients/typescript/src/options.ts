@@ -35,8 +35,8 @@ export interface ClientOptions {
   /** Their start fails if you may not read their znode. Default: they start, and are stale until you may. */
   requireAccess?: boolean;
   /**
-   * Default: no log, except that `console.warn` tells of unknown options, and when a watch, a cache or the like is not
-   * current or valid.
+   * Default: no log, except that `console.warn` tells of unknown options, of lost sessions, and when a watch, a cache
+   * or the like is not current or valid.
    */
   logger?: Logger;
 }

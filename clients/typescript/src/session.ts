@@ -8,6 +8,7 @@ import type { Core } from "./core.js";
 import { hasReason, QuorateError } from "./errors.js";
 import { keepAlive, keepAliveIntervalMs, type OpenedSession } from "./keep-alive.js";
 import { Latest } from "./latest.js";
+import { LossCause } from "./loss-cause.js";
 import { OPTIONS } from "./option-names.js";
 import type { ReadOptions } from "./options.js";
 import { LockMode } from "./proto/quorate/v1/lock_pb.js";
@@ -80,6 +81,7 @@ export class Session extends ZnodeClient {
   /** Aborts when the session is lost. If the session turns out to be alive, another controller replaces this one. */
   #losing = new AbortController();
   #aliveUntil: number;
+  readonly #lossCause: LossCause;
   /** Set once the caller closes the session. */
   #closed?: QuorateError;
 
@@ -91,9 +93,11 @@ export class Session extends ZnodeClient {
     this.timeoutMs = opened.timeoutMs;
     this.#ending = ending;
     this.#aliveUntil = aliveUntil;
+    this.#lossCause = new LossCause(aliveUntil - opened.timeoutMs, opened.timeoutMs);
     const onEnd = () => {
       ending.detach();
-      this.#lose(ending.signal.reason);
+      this.#lossCause.stop();
+      this.#loseByEnd(ending.signal.reason as QuorateError);
       this.#states.end();
     };
     ending.signal.addEventListener("abort", onEnd);
@@ -120,6 +124,13 @@ export class Session extends ZnodeClient {
   /** @internal Aborts when the session is lost. If the session turns out to be alive, it gets another signal. */
   get lost(): AbortSignal {
     return this.#losing.signal;
+  }
+
+  /** @internal If the timeout has passed without a confirmation, returns the error with the cause in its message. */
+  withLossCause(error: QuorateError): QuorateError {
+    if (now() < this.#aliveUntil) return error;
+    const event = error.reason === "SESSION_EXPIRED" ? "the session has expired" : error.message;
+    return new QuorateError(error.reason, `${event}: ${this.#lossCause.verdict()}`, { ...error, cause: error.cause });
   }
 
   /** Lists the paths of the session's ephemeral znodes, or only those that begin with `prefix`. */
@@ -212,15 +223,20 @@ export class Session extends ZnodeClient {
     /** Number of streams since the last reply. */
     let failures = 0;
     let backoff = Backoff.call;
+    const observer = {
+      onQueued: () => void this.#bypassQueue(opened),
+      onStatus: (error: QuorateError) => this.#lossCause.onFailure(error),
+    };
     while (!this.ended.aborted) {
       try {
         await sleep(backoff.waitMs(failures), this.ended);
         failures++;
-        for await (const aliveUntil of keepAlive(core, opened, [this.ended], () => void this.#bypassQueue(opened))) {
+        for await (const aliveUntil of keepAlive(core, opened, [this.ended], observer)) {
           failures = 0;
           this.#recover(aliveUntil);
         }
       } catch (error) {
+        this.#lossCause.onFailure(error);
         backoff = this.lost.aborted && !isTransient(error) ? Backoff.refusal : Backoff.call;
         if (hasReason(error, "SESSION_EXPIRED", "SESSION_MOVED", "CLOSED")) this.#ending.abort(this.#closed ?? error);
         else core.logger?.debug(`session 0x${this.id.toString(16)} has lost its connection:`, error);
@@ -237,6 +253,7 @@ export class Session extends ZnodeClient {
     } catch (error) {
       if (this.ended.aborted) return;
       if (hasReason(error, "SESSION_EXPIRED")) return this.#ending.abort(this.#closed ?? error);
+      this.#lossCause.onFailure(error);
       core.logger?.debug(`a keep-alive of session 0x${this.id.toString(16)} on a second connection has failed:`, error);
       if (this.#aliveUntil - now() <= keepAliveIntervalMs(opened)) this.#suspend();
     }
@@ -251,6 +268,7 @@ export class Session extends ZnodeClient {
     if (this.#closed || this.ended.aborted || aliveUntil <= now()) return;
     // The reply to a later keep-alive may have come first, on the other connection.
     this.#aliveUntil = Math.max(this.#aliveUntil, aliveUntil);
+    this.#lossCause.onConfirmed(aliveUntil - this.timeoutMs);
     if (this.lost.aborted) {
       this.#losing = new AbortController();
       void this.#awaitTimeout();
@@ -264,12 +282,28 @@ export class Session extends ZnodeClient {
     this.#states.set("LOST");
   }
 
+  #loseByEnd(error: QuorateError): void {
+    if (error.reason === "CLOSED") return this.#lose(error);
+    if (now() < this.#aliveUntil) return this.#loseWithWarning(error, "a server reported that it has ended");
+    this.#loseWithWarning(this.withLossCause(error), this.#lossCause.verdict());
+  }
+
+  #loseWithWarning(error: QuorateError, cause: string): void {
+    if (this.lost.aborted) return;
+    try {
+      // The warning comes first, because a listener of the loss may exit the process.
+      (this.calls.core.logger ?? console).warn(`session lost: ${cause} (session 0x${this.id.toString(16)})`);
+    } finally {
+      this.#lose(error);
+    }
+  }
+
   /** Reports the loss of the session if its timeout passes without a reply. */
   async #awaitTimeout(): Promise<void> {
     try {
       while (now() < this.#aliveUntil) await sleepUntil(this.#aliveUntil, this.ended);
-      const message = "the ensemble was not reached for the timeout of the session, which may have expired";
-      this.#lose(new QuorateError("SESSION_EXPIRED", message));
+      const cause = this.#lossCause.verdict();
+      this.#loseWithWarning(new QuorateError("SESSION_EXPIRED", `the session may have expired: ${cause}`), cause);
     } catch {
       // The session has ended.
     }

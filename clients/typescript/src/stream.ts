@@ -62,6 +62,8 @@ export interface StreamOptions<I extends DescMessage, O extends DescMessage, T> 
   /** Returns the items of a reply. An error ends the stream as if the server had sent it. */
   read: (reply: MessageShape<O>) => Iterable<T>;
   check?: ReplyCheck<MessageShape<O>>;
+  /** Gets each error status at once. After a rejected token, the stream itself first waits for the token function. */
+  onStatus?: (error: QuorateError) => void;
   /** Whether the stream uses the second connection for keep-alives. */
   usesSpare?: boolean;
   /** When the first reply of a watch is due on a balanced connection. */
@@ -116,7 +118,11 @@ export async function* openStream<I extends DescMessage, O extends DescMessage, 
   const receive = <R>(next: () => Promise<R>) =>
     runWithin(limits, (signal) => unlessAborted(next(), signal)).catch((failure: unknown) => {
       freshness.recordFailure(failure);
-      throw failure instanceof ConnectError ? errorOfStatus((status = failure)) : failure;
+      if (!(failure instanceof ConnectError)) throw failure;
+      status = failure;
+      const error = errorOfStatus(failure);
+      options.onStatus?.(error);
+      throw error;
     });
   let accepted: { token: string | undefined; openedAt: number } | undefined;
   try {

@@ -109,7 +109,9 @@ export class Lock {
           await upkeep.recover(error, this.signal, !hasReason(error, "NO_AUTH", "CLOSED"));
         }
       }
-      this.#holding.abort(new QuorateError("NO_NODE", "the znode of the lock was deleted", { path: this.path }));
+      const deleted = new QuorateError("NO_NODE", "the znode of the lock was deleted", { path: this.path });
+      // After a pause, the news of the deletion can arrive before the session notices its loss.
+      this.#holding.abort(this.#session.withLossCause(deleted));
     } catch (error) {
       this.#holding.abort(error);
     }
