@@ -196,11 +196,14 @@ public final class Lock implements AutoCloseable {
             executor);
   }
 
-  private static QuorateException reason(@Nullable Throwable failure) {
+  private QuorateException reason(@Nullable Throwable failure) {
     Throwable cause = failure == null ? null : failure.getCause();
-    return cause instanceof QuorateException known
-        ? known
-        : QuorateException.of(Reason.NO_NODE, "the lock's znode was deleted");
+    if (cause instanceof QuorateException known) {
+      return known;
+    }
+    // After a pause, the news of the deletion can arrive before the session notices its loss.
+    var deleted = QuorateException.of(Reason.NO_NODE, "the lock's znode was deleted");
+    return session.withLossCause(deleted);
   }
 
   /** Leaves the deletion of the znode to the caller. Returns false if it was released before. */
@@ -230,7 +233,7 @@ public final class Lock implements AutoCloseable {
     try {
       Blocking.awaitUninterruptibly(session.async().delete(path));
     } catch (NoNodeException | SessionExpiredException e) {
-      throw e;
+      throw session.withLossCause(e);
     } catch (QuorateException e) {
       log.warn("lock not released yet path={} error={}", path, e.failure());
       leaveInBackground.run();

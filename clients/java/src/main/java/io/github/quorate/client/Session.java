@@ -232,6 +232,11 @@ public final class Session implements ZnodeOperations, AutoCloseable {
     return keeper.health().loss();
   }
 
+  /** If the session is lost because its timeout has passed, adds the cause to an exception. */
+  QuorateException withLossCause(QuorateException exception) {
+    return keeper.health().withLossCause(exception);
+  }
+
   /** Returns a future that is complete when the session has certainly ended. */
   CompletableFuture<Void> end() {
     return keeper.health().end();

@@ -88,6 +88,7 @@ final class KeepAliveBypass {
 
   private void onFailure(ConnectionManager spare, Connection connection, Failure failure) {
     log.debug("keep-alive on the second connection failed error={}", failure);
+    health.onKeepAliveFailure(failure);
     if (failure.reason() == Reason.SESSION_EXPIRED) {
       health.onEnd(failure);
     } else if (failure.reason().isRetryable()) {

@@ -31,6 +31,12 @@ public final class SessionKeeper implements AutoCloseable {
    */
   private static final Duration CHECK_INTERVAL = Duration.ofMillis(500);
 
+  /**
+   * Minimum number of checks of the clock in each timeout. A pause is measured by how late a check
+   * is, so the measurement can be short by up to one interval.
+   */
+  private static final int CHECKS_PER_TIMEOUT = 10;
+
   private final Transport transport;
   private final ConnectionManager connections;
   private final SessionCredential session;
@@ -84,7 +90,10 @@ public final class SessionKeeper implements AutoCloseable {
       long openedAt,
       Consumer<ConnectionState> listener,
       LongSupplier clock) {
-    var health = new SessionHealth(clock, openedAt + timeout.toNanos(), listener);
+    String id = Long.toHexString(session.getSessionId());
+    Consumer<String> onLoss = cause -> log.warn("session lost: {} session=0x{}", cause, id);
+    var health =
+        new SessionHealth(clock, openedAt, timeout, checkInterval(timeout), listener, onLoss);
     var keeper = new SessionKeeper(transport, session, timeout, clock, health);
     keeper.checkTimeout();
     keeper.thread.start();
@@ -234,10 +243,17 @@ public final class SessionKeeper implements AutoCloseable {
   /** Reports the loss of the session when its timeout has passed without a reply. */
   private void checkTimeout() {
     if (!health.hasEnded()) {
+      health.checkClock();
       Duration remaining = health.check();
-      boolean isSoon = !remaining.isNegative() && remaining.compareTo(CHECK_INTERVAL) < 0;
-      transport.delays().run(isSoon ? remaining : CHECK_INTERVAL, this::checkTimeout);
+      Duration interval = checkInterval(timeout);
+      boolean isSoon = !remaining.isNegative() && remaining.compareTo(interval) < 0;
+      transport.delays().run(isSoon ? remaining : interval, this::checkTimeout);
     }
+  }
+
+  private static Duration checkInterval(Duration timeout) {
+    Duration share = timeout.dividedBy(CHECKS_PER_TIMEOUT);
+    return share.compareTo(CHECK_INTERVAL) < 0 ? share : CHECK_INTERVAL;
   }
 
   private static @Nullable Failure endOf(SessionState state) {
@@ -253,6 +269,7 @@ public final class SessionKeeper implements AutoCloseable {
 
   private void onFailure(QuorateException failure) {
     log.debug("keep-alive stream ended error={}", failure.failure());
+    health.onKeepAliveFailure(failure.failure());
     switch (failure.reason()) {
       case SESSION_EXPIRED, SESSION_MOVED, CLOSED -> health.onEnd(failure.failure());
       default -> health.onBreak();

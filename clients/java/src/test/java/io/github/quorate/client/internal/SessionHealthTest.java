@@ -11,6 +11,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.github.quorate.client.ConnectionState;
 import io.github.quorate.client.Failure;
 import io.github.quorate.client.Reason;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -19,7 +20,9 @@ import org.junit.jupiter.api.Test;
 class SessionHealthTest {
   private long now;
   private final List<ConnectionState> states = new ArrayList<>();
-  private final SessionHealth health = new SessionHealth(() -> now, 10, states::add);
+  private final SessionHealth health =
+      new SessionHealth(
+          () -> now, 0, Duration.ofNanos(10), Duration.ofNanos(1), states::add, cause -> {});
 
   @Test
   void brokenConnectionSuspendsTheSession() {

@@ -2,6 +2,7 @@ package io.github.quorate.client.internal;
 
 import static io.github.quorate.client.Waiting.LONG;
 import static io.github.quorate.client.internal.FakeServer.transport;
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
@@ -13,7 +14,9 @@ import io.github.quorate.client.Reason;
 import io.github.quorate.client.internal.proto.CommonProto.SessionCredential;
 import io.github.quorate.client.internal.proto.SessionProto.SessionState;
 import io.grpc.Status;
+import java.io.ByteArrayOutputStream;
 import java.io.IOException;
+import java.io.PrintStream;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -128,6 +131,63 @@ class SessionKeeperTest {
       clock.set(Duration.ofMinutes(30).toNanos());
       assertEquals(ConnectionState.LOST, keeper.health().state());
     }
+  }
+
+  @Test
+  void refusalOfAServerIsTheCauseOfTheLoss() throws Exception {
+    for (String reason : List.of("UNAVAILABLE", "AUTH_FAILED")) {
+      var sessions = new FakeSessions(SessionState.SESSION_STATE_ALIVE);
+      var code =
+          reason.equals("UNAVAILABLE") ? Status.Code.UNAVAILABLE : Status.Code.UNAUTHENTICATED;
+      var refusal = GrpcFailuresTest.status(code, GrpcFailuresTest.info(reason).build());
+      sessions.onKeepAlive =
+          () -> {
+            throw refusal;
+          };
+      var clock = new AtomicLong();
+      try (var server = new FakeServer(List.of(), sessions);
+          var transport = transport(LONG, server.address());
+          var keeper =
+              SessionKeeper.start(
+                  transport, SESSION, Duration.ofMinutes(30), 0, state -> {}, clock::get)) {
+        // The second keep-alive shows that the client has handled the refusal of the first.
+        sessions.keepAlives.acquire(2);
+        while (clock.get() < Duration.ofMinutes(30).toNanos()) {
+          clock.addAndGet(Duration.ofMillis(500).toNanos());
+          keeper.health().checkClock();
+        }
+        String message = TestCalls.failure(keeper.health().loss()).getMessage();
+        String description = refusal.getStatus().getDescription();
+        String cause = "a server refused its keep-alives for 1800.0 s: " + description;
+        assertTrue(message.endsWith(cause), message);
+      }
+    }
+  }
+
+  @Test
+  void lossIsLoggedOnceWithTheIdOfTheSession() throws Exception {
+    var sessions = new FakeSessions(SessionState.SESSION_STATE_ALIVE);
+    sessions.isSilent = true;
+    var session = SessionCredential.newBuilder().setSessionId(0x1057).build();
+    var clock = new AtomicLong();
+    var log = new ByteArrayOutputStream();
+    PrintStream standardError = System.err;
+    System.setErr(new PrintStream(log, /* autoFlush= */ true, UTF_8));
+    try (var server = new FakeServer(List.of(), sessions);
+        var transport = transport(LONG, server.address());
+        var keeper =
+            SessionKeeper.start(
+                transport, session, Duration.ofMinutes(30), 0, state -> {}, clock::get)) {
+      clock.set(Duration.ofHours(1).toNanos());
+      assertEquals(ConnectionState.LOST, keeper.health().state());
+    } finally {
+      System.setErr(standardError);
+    }
+    List<String> lines = log.toString(UTF_8).lines().filter(it -> it.contains("0x1057")).toList();
+    assertEquals(1, lines.size(), lines::toString);
+    String expected =
+        ".* WARN .* session lost: this process did not run for 3599.5 s session=0x1057";
+    assertTrue(lines.get(0).matches(expected), lines::toString);
   }
 
   @Test
