@@ -386,6 +386,10 @@ impl World {
         let replayed = self.checker.history.replay(&self.checker.restores, past_trees);
         let (changes, flips) = (self.checker.history.changes(), self.checker.history.access_flips());
         let restored = self.checker.restores.last(last);
+        let knows_all_features = self.servers[leader.0]
+            .process
+            .as_ref()
+            .is_some_and(|process| process.replica.remembered_features().is_some());
         for server in &self.servers {
             let Some(process) = &server.process else { continue };
             let tree = process.replica.tree();
@@ -393,7 +397,9 @@ impl World {
             assert_eq!((tree.applied(), tree.digest()), (last, replayed.digest()), "Digest: final state of {id}");
             assert!(tree.quotas().eq(replayed.quotas()), "QuotaTruth: {id} has wrong quotas or usage");
             tenants::check_usage(tree);
-            let lacks_checkpoint = self.swarm.has_tenants && tree.needs_checkpoint(0);
+            // Before the first use of the registry, the leader waits until every member has announced support for it.
+            let may_write = knows_all_features || !tree.tenants().is_empty();
+            let lacks_checkpoint = self.swarm.has_tenants && may_write && tree.needs_checkpoint(0);
             assert!(!lacks_checkpoint, "Liveness: at {id}, revocations have no checkpoint");
             alarms::check_end(&self.servers, &process.replica.status(), self.swarm.network.is_like_tcp);
             self.checker.sessions.check(tree);

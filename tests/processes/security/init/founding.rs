@@ -51,8 +51,11 @@ fn servers_that_were_set_aside_wait_for_the_recovered_one_and_their_advice_works
     let others = [&FOUNDERS[..], &["d.example"]].concat();
     site.run_on(&[&FOUNDERS[..], &LATER].concat(), "systemctl stop quorate");
     site.run_on(&["e.example"], "quorate recover /var/lib/quorate --yes");
-    site.run_on(&others, &format!("quorate set-aside /var/lib/quorate && {START}"));
+    let start_empty = format!("quorate set-aside /var/lib/quorate && {START}");
+    site.run_on(&FOUNDERS, &start_empty);
     site.wait_for_problem("a.example", "if the ensemble has further servers, add them to `member`, and restart");
+    // The advice names the later servers as soon as they call.
+    site.run_on(&["d.example"], &start_empty);
     site.run_on(&["e.example"], START);
     site.wait_for_problem("a.example", "servers 4, 5 may have data");
     install_current_members(&mut site, &others);
