@@ -1023,6 +1023,110 @@ paths:
             application/problem+json:
               schema:
                 $ref: '#/components/schemas/Problem'
+  /v1/cluster/events:
+    get:
+      tags:
+      - cluster
+      summary: Get the causes of elections, and of sessions and locks that were lost.
+      description: |-
+        The server that answers asks the other members, also without a leader. Needs the scope `cluster:read`. A caller in a
+        tenant needs `tenant:admin`, and gets the ends of its tenant's sessions. With a `path`, any caller gets the releases
+        of locks that it could read in the history.
+      operationId: getClusterEvents
+      parameters:
+      - name: within_ms
+        in: query
+        description: 'Only the events of this time before now. Default: all that the servers keep.'
+        required: false
+        schema:
+          type: integer
+          format: int64
+          minimum: 1
+        example: 600000
+      - name: path
+        in: query
+        description: Only the locks at or below this path that were freed, and the sessions that ended with a znode there.
+        required: false
+        schema:
+          type: string
+        example: /locks/billing
+      - name: session_id
+        in: query
+        description: Only the end of this session.
+        required: false
+        schema:
+          type: string
+          pattern: ^0x[0-9a-f]{1,16}$
+        example: '0x1f00000001'
+      responses:
+        '200':
+          description: The events
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ClusterEvents'
+        '401':
+          description: The token is missing or not valid
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        '403':
+          description: The caller lacks a permission or a scope
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        default:
+          description: Error
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
   /v1/cluster/leader:
     post:
       tags:
@@ -8345,6 +8449,157 @@ components:
           description: 'Version of the configuration: the zxid of the reconfiguration that created it, `0x0` for the initial one.'
           example: '0x100000002'
           pattern: ^0x[0-9a-f]{1,16}$
+    ClusterEvent:
+      type: object
+      description: Something that a server has decided or observed.
+      required:
+      - time
+      - server_id
+      - kind
+      - cause
+      - text
+      - count
+      - first_time
+      - peer_id
+      - zxid
+      - session
+      - lock
+      properties:
+        cause:
+          type: string
+          description: The manual lists the causes. Later releases may have others.
+          example: leader_silent
+        count:
+          type: integer
+          format: int64
+          description: How often it has occurred. Above 1, the event stands for a burst, and the text is that of the last time.
+          example: 1
+          minimum: 0
+        first_time:
+          type: string
+          format: date-time
+          description: When it occurred first.
+          example: 2026-11-21T09:10:02.007Z
+        kind:
+          type: string
+          description: Such as `left_leader` or `session_ended`. Later releases may have other kinds.
+          example: left_leader
+        lock:
+          type:
+          - string
+          - 'null'
+          description: The path of the lock; null unless the kind is `lock_freed`.
+          example: /locks/billing
+        peer_id:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: The other server that it is about, or null.
+          example: 3
+          minimum: 0
+        server_id:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: The server that reports it; null for the release of a lock, which comes from the history.
+          example: 1
+          minimum: 0
+        session:
+          oneOf:
+          - $ref: '#/components/schemas/EndedSession'
+            description: Null unless the kind is `session_ended`.
+          - type: 'null'
+        text:
+          type: string
+          description: The event with its evidence, for people.
+          example: 'left leader 3: nothing heard for 503 ms (timeout 500 ms)'
+        time:
+          type: string
+          format: date-time
+          description: When it occurred last.
+          example: 2026-11-21T09:10:02.007Z
+        zxid:
+          type:
+          - string
+          - 'null'
+          description: The txn that has ended a session or freed a lock, or null.
+          example: '0x100000007'
+          pattern: ^0x[0-9a-f]{1,16}$
+    ClusterEventSource:
+      type: object
+      description: A server that was asked for its events. It keeps them in memory, so it has none from before its start.
+      required:
+      - server_id
+      - absence
+      - uptime_ms
+      - clock_ahead_ms
+      properties:
+        absence:
+          oneOf:
+          - $ref: '#/components/schemas/Absence'
+            description: Why it has not answered; null if it has.
+          - type: 'null'
+        clock_ahead_ms:
+          type: integer
+          format: int64
+          description: By how much its clock is at least ahead of that of the server that answered; negative if it is behind.
+        server_id:
+          type: integer
+          format: int64
+          description: The server's id.
+          example: 3
+          minimum: 0
+        uptime_ms:
+          type:
+          - integer
+          - 'null'
+          format: int64
+          description: Time since its start. Null if it has not answered, and for callers without the scope `cluster:read`.
+          example: 3600000
+          minimum: 0
+    ClusterEvents:
+      type: object
+      description: The recent events of all servers. All times are by the clock of the server that answered.
+      required:
+      - events
+      - notes
+      - sources
+      - complete_since
+      - sessions_hidden
+      - history_hidden
+      properties:
+        complete_since:
+          type:
+          - string
+          - 'null'
+          format: date-time
+          description: 'With a path or a session: events before this time may be missing, because there were too many. Otherwise null.'
+          example: 2026-11-21T09:10:02.007Z
+        events:
+          type: array
+          items:
+            $ref: '#/components/schemas/ClusterEvent'
+          description: The oldest first.
+        history_hidden:
+          type: boolean
+          description: The caller may not read the history of the path, so the releases of locks are missing.
+        notes:
+          type: array
+          items:
+            type: string
+          description: What may be missing and why, for people.
+          example:
+          - 'server 3 has not answered, so its events are missing: it runs an older release'
+        sessions_hidden:
+          type: boolean
+          description: The caller may not see the ends of sessions.
+        sources:
+          type: array
+          items:
+            $ref: '#/components/schemas/ClusterEventSource'
+          description: The servers that were asked, ordered by id.
     ClusterProblem:
       type: object
       description: Something that is wrong with the ensemble.
@@ -8567,6 +8822,67 @@ components:
       enum:
       - utf8
       - base64
+    EndedSession:
+      type: object
+      description: A session, as it was just before its end.
+      required:
+      - session_id
+      - timeout_ms
+      - tenant
+      - client
+      - operator
+      - ephemeral_count
+      - ephemerals
+      - held_locks
+      properties:
+        client:
+          oneOf:
+          - $ref: '#/components/schemas/SessionClient'
+            description: Null if it is not known.
+          - type: 'null'
+        ephemeral_count:
+          type: integer
+          format: int64
+          description: Number of ephemeral znodes.
+          example: 1
+          minimum: 0
+        ephemerals:
+          type: array
+          items:
+            type: string
+          description: The paths of up to 8 of them, without those in tenants that the caller cannot use.
+          example:
+          - /locks/billing/lock-0000000007
+        held_locks:
+          type: array
+          items:
+            type: string
+          description: The locks that the session held with these znodes.
+          example:
+          - /locks/billing
+        operator:
+          type:
+          - string
+          - 'null'
+          description: An identity of the operator who has ended the session; null if there is none.
+          example: jwt:corp/alice
+        session_id:
+          type: string
+          description: Id of the session.
+          example: '0x1f00000001'
+          pattern: ^0x[0-9a-f]{1,16}$
+        tenant:
+          type:
+          - string
+          - 'null'
+          description: The session's tenant; null if it had none.
+          example: shop
+        timeout_ms:
+          type: integer
+          format: int64
+          description: Granted time without requests after which the session expires.
+          example: 30000
+          minimum: 0
     Event:
       type: object
       description: 'A change of a znode: the `data` of a server-sent event, a JSON line, or an entry of `events` in a long poll.'

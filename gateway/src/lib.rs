@@ -130,6 +130,7 @@ fn api_without_metrics() -> OpenApiRouter<Arc<Gateway>> {
         .routes(routes!(cluster::get))
         .routes(routes!(monitor::servers))
         .routes(routes!(monitor::load))
+        .routes(routes!(monitor::events))
         .routes(routes!(members::get, members::put, members::post))
         .routes(routes!(members::transfer))
         .routes(routes!(snapshot::get, snapshot::put))

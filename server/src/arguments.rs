@@ -100,7 +100,10 @@ const COMMAND_GROUPS: [(&str, &[&str]); 10] = [
     ("Tokens and tenants", &["token", "tenant"]),
     ("Changes", &["watch", "history", "undo", "addWatch", "removewatches"]),
     ("Locks, elections and sessions", &["lock", "elect", "register", "sessions"]),
-    ("Ensemble", &["status", "top", "members", "config", "reconfig", "transfer-leadership", "bench", "version"]),
+    (
+        "Ensemble",
+        &["status", "events", "top", "members", "config", "reconfig", "transfer-leadership", "bench", "version"],
+    ),
     ("Backups", &["backup", "restore", "recover", "set-aside", "snapshot", "log"]),
     ("From and to ZooKeeper", &["import-zookeeper", "takeover", "export-zookeeper"]),
     ("Command line", &["shell", "completions", "man", "help"]),

@@ -82,6 +82,7 @@ const COMMANDS: &[&str] = &[
     "apply",
     "undo",
     "status",
+    "events",
     "top",
     "du",
     "protect",

@@ -3,6 +3,7 @@
 mod clocks;
 mod damaged_memory;
 mod disk_faults;
+mod events;
 mod failover;
 mod figures;
 mod gateways;

@@ -9,6 +9,7 @@
 //! | file | holds |
 //! | --- | --- |
 //! | `swarm` | the configuration that a seed draws first |
+//! | `decisions` | what the servers have decided and why, which a failing seed prints |
 //! | `world` | the clock, the event queue, and the trace |
 //! | `server` | a machine with its disk, its clocks and its process |
 //! | `driver` | the starts, the crashes and the disk threads of a server |
@@ -57,6 +58,7 @@ mod confirmations;
 mod connections;
 mod contender;
 mod coverage;
+mod decisions;
 mod driver;
 mod faults;
 mod flips;
@@ -162,6 +164,18 @@ const REQUIRED_EVENTS: &[&str] = &[
     "flipped record x leading",
     "checks of all files",
     "trees of the past",
+    "full_disk",
+    "closed_by_owner",
+    "ended_by_operator",
+    "expired_disconnected",
+    "expired_silent",
+    "expired_unrenewed",
+    "expired_server_lost",
+    "expired_unheard",
+    "backup_restored",
+    "transfer_leadership",
+    "reconfigure",
+    "restore",
 ];
 
 fn repeat_command(seed: u64) -> String {

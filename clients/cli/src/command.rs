@@ -4,9 +4,9 @@ use clap::Subcommand;
 use quorate_client::Client;
 
 use crate::commands::{
-    access, acl, add_watch, apply, bench, config, count, create, delete, du, elect, ephemerals, export, history,
-    import, list, lock, members, multi, protect, put, quota, read, reconfig, register, search, sessions, set, shell,
-    status, sync, takeover, tenant, top, tree, undo, version, watch, who_am_i,
+    access, acl, add_watch, apply, bench, config, count, create, delete, du, elect, ephemerals, events, export,
+    history, import, list, lock, members, multi, protect, put, quota, read, reconfig, register, search, sessions, set,
+    shell, status, sync, takeover, tenant, top, tree, undo, version, watch, who_am_i,
 };
 use crate::confirm::{ask_to_confirm, confirm_name};
 use crate::exit::{EXIT_CODES, Failure, with_exit_codes};
@@ -142,6 +142,9 @@ pub enum Command {
     /// Print what is wrong, and the state and resources of all servers
     #[command(after_help = status::EXAMPLES, after_long_help = with_exit_codes(status::EXAMPLES))]
     Status(status::Status),
+    /// Print why there was an election, or why a session or a lock was lost
+    #[command(after_help = events::EXAMPLES, after_long_help = with_exit_codes(events::EXAMPLES))]
+    Events(events::Events),
     /// Print the busiest paths and clients, and who watches what
     #[command(after_help = top::EXAMPLES, after_long_help = with_exit_codes(top::EXAMPLES))]
     Top(top::Top),
@@ -222,6 +225,7 @@ impl Command {
                 | Command::Takeover(takeover::Takeover { show: Some(_), .. })
                 | Command::Export(_)
                 | Command::Status(_)
+                | Command::Events(_)
                 | Command::Top(_)
                 | Command::Members(_)
                 | Command::Config(_)
@@ -270,6 +274,7 @@ impl Command {
             Command::Export(command) => command.run(client, printer).await,
             Command::Import(command) => command.run(client, printer).await,
             Command::Apply(command) => command.run(client, printer).await,
+            Command::Events(command) => command.run(client, printer).await,
             Command::Top(command) => command.run(client, printer).await,
             Command::Status(command) => command.run(client, printer).await,
             Command::Takeover(command) => command.run(client, printer).await,

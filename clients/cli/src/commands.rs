@@ -14,6 +14,7 @@ pub(crate) mod delete;
 pub(crate) mod du;
 pub(crate) mod elect;
 pub(crate) mod ephemerals;
+pub(crate) mod events;
 pub(crate) mod export;
 mod export_acls;
 pub(crate) mod export_document;

@@ -220,7 +220,7 @@ impl GuardedCommand {
                 biased;
                 Some(is_renewed) = OptionFuture::from(lease.as_mut().map(Lease::renew)) => match is_renewed {
                     true => child.signal(supervisor::RENEW),
-                    false => break "no server has confirmed the session in time (--no-overlap)".to_owned(),
+                    false => break format!("no server has confirmed the session in time (--no-overlap): {}", session.explain_silence()),
                 },
                 code = child.wait() => return Ok(Outcome::Done { code: code?, is_interrupted }),
                 signal = signals.next() => {

@@ -12,6 +12,7 @@ use tokio::time::Instant;
 
 use self::channel::Channel;
 use crate::core::request_ids::RequestIds;
+use crate::session::silence::Silence;
 use crate::{SessionCredential, SessionState};
 
 #[derive(Clone, Debug)]
@@ -45,6 +46,7 @@ pub(crate) struct SessionChannel {
     pub(crate) credential: SessionCredential,
     pub(crate) state: watch::Receiver<SessionState>,
     pub(crate) alive_until: watch::Receiver<Instant>,
+    pub(crate) silence: Arc<Silence>,
 }
 
 impl SessionChannel {

@@ -6,6 +6,7 @@ mod handle;
 mod queue_bypass;
 mod roll_call;
 pub(crate) mod session_state;
+pub(crate) mod silence;
 
 use std::ops::Deref;
 use std::sync::Arc;
@@ -19,6 +20,7 @@ use tokio::time::Instant;
 pub use self::connection_state::{ConnectionState, ConnectionStates};
 pub(crate) use self::handle::SessionHandle;
 use self::queue_bypass::QueueBypass;
+use self::silence::Silence;
 use crate::core::backoff::Backoff;
 use crate::core::request_ids::RequestIds;
 use crate::dispatch::channel::Attachment;
@@ -183,8 +185,9 @@ impl Session {
         let channel = core.new_session_channel(attachment, outstanding_max, raw.timeout / pace.stalls);
         channel.start();
         let ids = core.idempotent_writes.then(RequestIds::for_session);
-        let session_channel =
-            Arc::new(SessionChannel { channel, ids, credential: raw.credential.clone(), state, alive_until });
+        let credential = raw.credential.clone();
+        let silence = Arc::new(Silence::new(credential.session_id, requested_at, raw.timeout));
+        let session_channel = Arc::new(SessionChannel { channel, ids, credential, state, alive_until, silence });
         let client = Client { dispatch: Dispatch::Session(Arc::clone(&session_channel)), ..opener.clone() };
         let (end, ended) = oneshot::channel();
         let handle = SessionHandle::new(client, &session_channel);
@@ -222,6 +225,13 @@ impl Session {
     #[must_use]
     pub fn remaining(&self) -> Duration {
         if self.handle.has_ended() { Duration::ZERO } else { *self.handle.alive_until.borrow() - clock::now() }
+    }
+
+    /// Says why [`Session::remaining`] is short: this process did not run, no server answered, or a server refused the
+    /// keep-alives, and for how long. For people.
+    #[must_use]
+    pub fn explain_silence(&self) -> String {
+        self.handle.silence.explain()
     }
 
     /// Present state of the session.
@@ -313,10 +323,15 @@ impl Pace {
     const EAGER: Pace = Pace { keep_alives: 10, stalls: 4 };
 }
 
-/// Records that the session lives at least until this time. The reply to a later keep-alive may have come first, on
-/// another connection.
-fn confirm(alive_until: &watch::Sender<Instant>, until: Instant) {
-    alive_until.send_modify(|known| *known = until.max(*known));
+/// Records that the session lives at least for its timeout after `sent_at`. The reply to a later keep-alive may have come
+/// first, on another connection.
+fn confirm(session: &SessionChannel, alive_until: &watch::Sender<Instant>, sent_at: Instant, timeout: Duration) {
+    // After a suspension of the machine, the reply can come before any timer has noticed the loss.
+    if *alive_until.borrow() <= clock::now() {
+        session.silence.verdict();
+    }
+    alive_until.send_modify(|known| *known = (sent_at + timeout).max(*known));
+    session.silence.on_confirmed(sent_at);
 }
 
 /// Keeps a session alive until it ends, or closes it on request.
@@ -327,7 +342,7 @@ async fn keep_alive(
     alive_until: watch::Sender<Instant>,
     mut end: oneshot::Receiver<oneshot::Sender<Result<(), Error>>>,
 ) {
-    let SessionHandle { client, mut state, .. } = handle;
+    let SessionHandle { client, silence, .. } = &handle;
     let Dispatch::Session(session_channel) = &client.dispatch else { return };
     let keep_alive_loop = async {
         let bypass = QueueBypass {
@@ -351,7 +366,9 @@ async fn keep_alive(
                     at += interval;
                     clock::sleep_with_checks(at, interval / 4).await;
                     let options = CallOptions { timeout: Some(interval), ..CallOptions::default() };
-                    let _ = client.execute(keep_alive(), false, options).await;
+                    if let Err(error) = client.execute(keep_alive(), false, options).await {
+                        silence.on_failure(&error);
+                    }
                 }
             };
             let response = tokio::select! {
@@ -365,12 +382,13 @@ async fn keep_alive(
                     failures = 0;
                     match SessionState::from_wire(kept.state()) {
                         // The leader heard of the request after `requested_at`. Replies to other calls prove nothing.
-                        SessionState::Connected => confirm(&alive_until, requested_at + raw.timeout),
+                        SessionState::Connected => confirm(session_channel, &alive_until, requested_at, raw.timeout),
                         state => session_channel.on_state(state),
                     }
                 }
                 Ok(_) => {}
                 Err(error) => {
+                    silence.on_failure(&error);
                     if let Some(state) = SessionState::from_error(error.reason()) {
                         session_channel.on_state(state);
                     }
@@ -393,7 +411,8 @@ async fn keep_alive(
         () = keep_alive_loop => None,
         // An error means that the `Session` was dropped. Close the session in this case, too.
         request = &mut end => request.ok(),
-        _ = state.wait_for(|state| state.is_final()) => return,
+        () = handle.log_losses() => return,
+        never = silence.measure_pauses() => match never {},
     };
     let closing = client.send_close(&raw.credential);
     let outcome = match tokio::time::timeout(CLOSE_TIMEOUT, closing).await {

@@ -1,4 +1,4 @@
-// The screen "Cluster": what is wrong with the ensemble, its servers side by side, and their last hour.
+// The screen "Cluster": what is wrong with the ensemble, its servers side by side, their events and their last hour.
 
 import { requestJson } from "../api/request.js";
 import { h } from "../ui/dom.js";
@@ -6,6 +6,7 @@ import * as format from "../ui/format.js";
 import { icon } from "../ui/icons.js";
 import { manual, muted, note } from "../ui/parts.js";
 import { Charts } from "./charts.js";
+import { timeline } from "./events.js";
 import { readServers } from "./health-sign.js";
 import { page } from "./page.js";
 import { serverCard } from "./server-card.js";
@@ -13,6 +14,7 @@ import { serverCard } from "./server-card.js";
 /** @type {import("../ui/route.js").Screen} */
 export function clusterScreen(root, signal) {
   const charts = new Charts();
+  const events = timeline(signal);
 
   async function read() {
     /** @type {[Api.Servers, Api.Members]} */
@@ -35,6 +37,7 @@ export function clusterScreen(root, signal) {
       h.div({ class: "stack", role: "status", "aria-label": "Problems" }, verdict(answer)),
       h.h2("Servers ", muted([`quorum ${ensemble.quorum}`, ...(summary ?? [])].join(" · "))),
       h.div({ class: "servers" }, cards),
+      events,
       !!figures && [h.h2("The last hour ", muted("or since the servers started")), charts.element],
     ].flat();
   }

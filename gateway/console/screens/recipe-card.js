@@ -9,6 +9,7 @@ import { draw, h } from "../ui/dom.js";
 import * as format from "../ui/format.js";
 import { badge, muted, table } from "../ui/parts.js";
 import { link } from "../ui/route.js";
+import { lastHolders } from "./events.js";
 import { clientOf, endButton, getSession, lastHeard, troubleOf } from "./session.js";
 
 /** @import { Session } from "./session.js" */
@@ -55,14 +56,18 @@ export function recipeView(path, { kind, members, shown }, sessions, onEnded) {
   );
 }
 
-/** The recipe at the selected znode, if there is one. */
+/** The recipe at the selected znode, if there is one, and the last holders of a lock, even if it is free now. */
 export class RecipeCard {
-  element = h.div();
+  #members = h.div();
+  #holders = h.div();
+  element = h.div(this.#members, this.#holders);
   #path;
   #onEnded;
   #signal;
   /** @type {{ pzxid: string, recipe: Recipe | undefined } | undefined} */
   #known;
+  /** @type {string | undefined} The `pzxid` for which the last holders were read. */
+  #holdersAt;
 
   /** @param {string} path @param {() => void} onEnded @param {AbortSignal} signal */
   constructor(path, onEnded, signal) {
@@ -73,6 +78,29 @@ export class RecipeCard {
 
   /** @param {Api.Stat | undefined} stat */
   async update(stat) {
+    await this.#updateMembers(stat);
+    // The servers may take long to answer each other, and the panel does not wait for that.
+    void this.#updateHolders(stat);
+  }
+
+  /** @param {Api.Stat | undefined} stat */
+  async #updateHolders(stat) {
+    const pzxid = stat?.pzxid ?? "none";
+    if (pzxid === this.#holdersAt) return;
+    this.#holdersAt = pzxid;
+    const kind = this.#known?.recipe?.kind;
+    // The znode of a free lock has no children left, or is deleted.
+    const mayBeLock = stat?.num_children ? kind && kind !== "Group" : stat?.cversion !== 0;
+    try {
+      const view = mayBeLock && (await lastHolders(this.#path, this.#signal));
+      if (this.#holdersAt === pzxid) draw(this.#holders, view);
+    } catch {
+      this.#holdersAt = undefined;
+    }
+  }
+
+  /** @param {Api.Stat | undefined} stat */
+  async #updateMembers(stat) {
     try {
       if (!stat?.num_children || this.#path === "/") this.#known = undefined;
       else if (stat.pzxid !== this.#known?.pzxid) {
@@ -84,10 +112,10 @@ export class RecipeCard {
         shown.map(({ stat }) => getSession(stat.ephemeral_owner ?? "", this.#signal).catch(ignore("UNIMPLEMENTED"))),
       );
       const byId = new Map(sessions.map((session) => [session?.session_id ?? "", session]));
-      draw(this.element, recipe && recipeView(this.#path, recipe, byId, this.#onEnded));
+      draw(this.#members, recipe && recipeView(this.#path, recipe, byId, this.#onEnded));
     } catch {
       // An old holder would mislead. The panel reports failures, and tries again.
-      draw(this.element);
+      draw(this.#members);
     }
   }
 }

@@ -1,10 +1,11 @@
-//! `/v1/cluster/servers` and `/v1/cluster/load`: the figures and the load of all servers.
+//! `/v1/cluster/servers`, `/v1/cluster/load` and `/v1/cluster/events`: the figures, load and events of all servers.
 
 use std::time::Duration;
 
 use axum::response::Response;
 use http::{StatusCode, Uri};
-use quorate_json::{ClusterProblem, Ensemble, LoadDocument, ServerDocument};
+use quorate_client::proto::ListEventsRequest;
+use quorate_json::{ClusterProblem, Ensemble, EventsDocument, Hex, LoadDocument, ServerDocument};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -29,6 +30,21 @@ pub(crate) struct LoadParameters {
     /// Maximum length of each list. Default: 20.
     #[param(minimum = 1, maximum = 100, example = 20)]
     limit: Option<u32>,
+}
+
+#[derive(Debug, Default, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct EventsParameters {
+    /// Only the events of this time before now. Default: all that the servers keep.
+    #[param(minimum = 1, example = 600_000)]
+    within_ms: Option<u64>,
+    /// Only the locks at or below this path that were freed, and the sessions that ended with a znode there.
+    #[param(example = "/locks/billing")]
+    path: Option<String>,
+    /// Only the end of this session.
+    #[param(example = "0x1f00000001", pattern = "^0x[0-9a-f]{1,16}$")]
+    session_id: Option<String>,
 }
 
 /// All servers of the ensemble, and what is wrong with them.
@@ -93,4 +109,32 @@ pub(crate) async fn load(ForCaller(gateway): ForCaller, uri: Uri) -> Result<Resp
     }
     let load = gateway.client.load(limit.unwrap_or(0)).timeout(gateway.config.request_timeout).await?;
     Ok(ResponseBuilder::at_newest_zxid(&gateway, StatusCode::OK).no_store().json(&LoadDocument::from(&load)).finish())
+}
+
+/// Get the causes of elections, and of sessions and locks that were lost.
+///
+/// The server that answers asks the other members, also without a leader. Needs the scope `cluster:read`. A caller in a
+/// tenant needs `tenant:admin`, and gets the ends of its tenant's sessions. With a `path`, any caller gets the releases
+/// of locks that it could read in the history.
+#[utoipa::path(
+    get, path = "/v1/cluster/events", tag = "cluster", operation_id = "getClusterEvents", params(EventsParameters),
+    responses(
+        (status = 200, description = "The events", body = EventsDocument<'_>),
+        (status = "default", description = "Error", body = ProblemDocument<'_>, content_type = "application/problem+json"),
+    ),
+)]
+pub(crate) async fn events(ForCaller(gateway): ForCaller, uri: Uri) -> Result<Response, Problem> {
+    let EventsParameters { within_ms, path, session_id } = query::parse(&uri)?;
+    if within_ms == Some(0) {
+        return Err(Problem::bad_arguments("within_ms must be at least 1: leave it out to get all events"));
+    }
+    let session_id = match session_id.as_deref().map(Hex::parse) {
+        None => 0,
+        Some(Some(Hex(id @ 1..))) => id,
+        Some(_) => return Err(Problem::bad_arguments("session_id must be an id such as 0x1f00000001")),
+    };
+    let request = ListEventsRequest { within_ms: within_ms.unwrap_or(0), path: path.unwrap_or_default(), session_id };
+    let response = gateway.client.cluster_events(request.clone()).timeout(gateway.config.request_timeout).await?;
+    let document = EventsDocument::new(&request, &response);
+    Ok(ResponseBuilder::at_newest_zxid(&gateway, StatusCode::OK).no_store().json(&document).finish())
 }

@@ -18,6 +18,7 @@ const NAMES: &[(&str, &str)] = &[
     ("quorate_server::auth::tenant", "quorate_runtime::admission"),
     ("quorate_server::connections", "quorate_net::connections"),
     ("quorate_server::connections::relocation", "quorate_peers::relocation"),
+    ("quorate_server::events", "quorate_runtime::events"),
     ("quorate_server::grpc", "quorate_grpc"),
     ("quorate_server::internal_errors", "quorate_net::internal_errors"),
     ("quorate_server::peers", "quorate_peers"),

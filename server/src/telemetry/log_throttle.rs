@@ -19,7 +19,7 @@ const LINES_MAX: u64 = 10;
 const INTERVAL: Duration = Duration::from_secs(10);
 
 /// The modules whose lines clients can cause, each with the least severe level of these lines.
-const THROTTLED: [(&str, Level); 14] = [
+const THROTTLED: [(&str, Level); 15] = [
     ("quorate_auth::tokens::claim_reports", Level::INFO),
     ("quorate_gateway", Level::INFO),
     ("quorate_grpc", Level::INFO),
@@ -30,6 +30,7 @@ const THROTTLED: [(&str, Level); 14] = [
     ("quorate_net::tls::acceptor", Level::INFO),
     ("quorate_net::tls::subject", Level::INFO),
     ("quorate_runtime::delivery_queue", Level::INFO),
+    ("quorate_runtime::events", Level::INFO),
     ("quorate_runtime::telemetry::slow", Level::INFO),
     ("quorate_runtime::telemetry::status_reporter", Level::WARN),
     ("quorate_zookeeper", Level::INFO),

@@ -23,6 +23,7 @@
 //! | `protection` | a protected subtree, and another token of the same tenant |
 //! | `acl_changes` | who gains and loses access by `protect`, `access` and `import` |
 //! | `load` | who sees which paths and clients in `quorate top` |
+//! | `events` | who sees the end of a session |
 //! | `neighbours` | a tenant that fills its limits, or has many znodes expire, does not harm another |
 //! | `evicted_results` | repeated writes in a tenant whose results have reached their limit |
 //! | `new_member` | a server joins an ensemble that requires tokens and certificates |
@@ -32,6 +33,7 @@ mod access;
 mod acl_changes;
 mod claims;
 mod commands;
+mod events;
 mod evicted_results;
 mod grpc;
 mod guards;

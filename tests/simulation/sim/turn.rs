@@ -229,6 +229,9 @@ impl World {
             _ => {}
         }
         self.hash_into_trace(status.applied.0 ^ status.digest as u64);
+        for decision in effects.decisions.drain(..) {
+            self.record_decision(id, decision);
+        }
         if let Some(halted) = effects.halted {
             return self.on_halted(id, halted);
         }

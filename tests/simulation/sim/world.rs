@@ -13,6 +13,7 @@ use super::anonymous_reader::AnonymousReader;
 use super::client_links::LateRequest;
 use super::clients::Client;
 use super::contender::Contender;
+use super::decisions::Decisions;
 use super::driver::founding_members;
 use super::faults::Fault;
 use super::invariants::{Checker, tenants};
@@ -132,6 +133,7 @@ pub(crate) struct World {
     /// Start of the current second of simulated time, and the number of events before it.
     second: (u64, u64),
     trace: u64,
+    pub(crate) decisions: Decisions,
     counts: BTreeMap<String, u64>,
 }
 
@@ -191,6 +193,7 @@ impl World {
             events_so_far: 0,
             second: (0, 0),
             trace: 0,
+            decisions: Decisions::default(),
             counts: BTreeMap::new(),
             swarm,
         };

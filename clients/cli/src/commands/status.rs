@@ -26,6 +26,9 @@ Examples:
 If something is wrong with any server, the first lines say what, and what to do.
 The details of the server that answers follow, then all servers side by side.";
 
+/// Age up to which an election is mentioned: as far back as `quorate events` looks by default.
+const RECENT_ELECTION_MS: u64 = 24 * 3_600_000;
+
 #[derive(Args, Debug)]
 pub struct Status {}
 
@@ -40,6 +43,8 @@ struct StatusDocument<'a> {
     epoch: u32,
     zxid: String,
     leader_id: Option<u32>,
+    /// Time since the leader last changed, as far as the running servers have seen that.
+    last_election_age_ms: Option<u64>,
     uptime_ms: u128,
     znodes: u64,
     data_bytes: u64,
@@ -84,6 +89,7 @@ impl<'a> StatusDocument<'a> {
             epoch: status.header.epoch,
             zxid: hex(status.header.zxid),
             leader_id: (status.leader_id != 0).then_some(status.leader_id),
+            last_election_age_ms: last_election_age_ms(ensemble),
             uptime_ms: status.uptime.as_millis(),
             znodes: status.znodes,
             data_bytes: status.data_bytes,
@@ -134,6 +140,12 @@ impl Status {
     }
 }
 
+/// Of the servers that have seen the last election, the first to have the new leader says when it ended.
+fn last_election_age_ms(ensemble: &Ensemble) -> Option<u64> {
+    let elections = ensemble.servers.iter().filter_map(|server| server.figures.as_ref()?.last_election);
+    elections.max_by_key(|election| (election.epoch, election.age_ms)).map(|election| election.age_ms)
+}
+
 /// By how much the server's clock is at least ahead of this host's. It was read at some time since `began`.
 fn clock_ahead_ms(server_ms: u64, began: Instant) -> i64 {
     let now_ms = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as i64;
@@ -182,7 +194,11 @@ fn table(status: &StatusDocument<'_>) -> Table {
         ("disk", disk),
         ("digest", status.digest.clone()),
     ];
-    for (name, value) in status.problems.iter().map(|problem| ("problem", problem.clone())).chain(rows) {
+    let election = status.last_election_age_ms.filter(|age_ms| *age_ms < RECENT_ELECTION_MS).map(|age_ms| {
+        ("election", format!("the leader changed {} ago: `quorate events` says why", format_duration(age_ms.into())))
+    });
+    let problems = status.problems.iter().map(|problem| ("problem", problem.clone()));
+    for (name, value) in problems.chain(rows).chain(election) {
         table.add_row([name.to_owned(), value]);
     }
     table

@@ -1,4 +1,4 @@
-//! The figures and the load of all servers, for operators. The calls return the messages of the protocol.
+//! The figures, the load and the events of all servers, for operators. The calls return the messages of the protocol.
 
 use std::time::Duration;
 
@@ -20,6 +20,23 @@ impl Client {
     /// to 100. Needs the scope `cluster:read`; in a tenant, `tenant:admin`. A chroot does not apply to the paths.
     pub fn load(&self, limit: u32) -> Rpc<v1::GetLoadRequest> {
         Rpc::new(self, v1::GetLoadRequest { limit })
+    }
+
+    /// Reads the recent events of all servers, which say why there was an election or a session ended. The caller's
+    /// scopes decide which it gets. A chroot does not apply to the paths.
+    pub fn cluster_events(&self, request: v1::ListEventsRequest) -> Rpc<v1::ListEventsRequest> {
+        Rpc::new(self, request)
+    }
+}
+
+impl RpcOperation for v1::ListEventsRequest {
+    type Output = v1::ListEventsResponse;
+
+    const WRITES: bool = false;
+
+    async fn call(self, _: &Client, transport: AuthorizedTransport, timeout: Duration) -> Reply<Self::Output> {
+        let response = transport.unary(timeout, self).await?;
+        Ok((response.header, response))
     }
 }
 

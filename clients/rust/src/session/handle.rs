@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use crate::dispatch::SessionChannel;
 use crate::session::clock::{self, sleep_until};
 use crate::session::roll_call::RollCall;
+use crate::session::silence::Silence;
 use crate::{Client, Error, Reason, SessionState};
 
 #[derive(Clone, Debug)]
@@ -20,6 +21,7 @@ pub(crate) struct SessionHandle {
     pub(super) state: watch::Receiver<SessionState>,
     /// The session is alive at least until this time, unless its owner closes it.
     pub(super) alive_until: watch::Receiver<Instant>,
+    pub(super) silence: Arc<Silence>,
 }
 
 impl SessionHandle {
@@ -33,6 +35,7 @@ impl SessionHandle {
             roll_call: Arc::default(),
             state,
             alive_until,
+            silence: Arc::clone(&session_channel.silence),
         }
     }
 
@@ -42,10 +45,41 @@ impl SessionHandle {
     /// The reason of the end; [`Reason::SessionExpired`] also when the ensemble was not reached for the session's
     /// timeout.
     pub(crate) fn ensure_alive(&self) -> Result<(), Error> {
-        if let Some(error) = self.state.borrow().error() {
-            return Err(error);
+        let state = *self.state.borrow();
+        let is_overdue = *self.alive_until.borrow() <= clock::now();
+        let text = match state {
+            SessionState::Connected | SessionState::Suspended if is_overdue => "the session may have expired",
+            // If the timeout passes only after the server's word, the silence since then is no cause.
+            SessionState::Expired if is_overdue && !self.silence.has_ended_in_time() => "the session has expired",
+            state => return state.error().map_or(Ok(()), Err),
+        };
+        Err(Error::new(Reason::SessionExpired, format!("{text}: {}", self.silence.verdict())))
+    }
+
+    /// Makes sure that each loss of the session is logged, also if nobody waits for it. Returns when the session has
+    /// ended.
+    pub(super) async fn log_losses(&self) {
+        let mut state = self.state.clone();
+        let mut alive_until = self.alive_until.clone();
+        loop {
+            let until = *alive_until.borrow_and_update();
+            let has_ended = state.borrow_and_update().is_final();
+            let is_overdue = until <= clock::now();
+            if is_overdue {
+                self.silence.verdict();
+            } else if has_ended {
+                self.silence.on_ended_in_time();
+            }
+            if has_ended {
+                return;
+            }
+            tokio::select! {
+                Ok(()) = state.changed() => {}
+                Ok(()) = alive_until.changed() => {}
+                () = tokio::time::sleep(until.saturating_duration_since(clock::now())), if !is_overdue => {}
+                else => return,
+            }
         }
-        if *self.alive_until.borrow() <= clock::now() { Err(presumed_expired()) } else { Ok(()) }
     }
 
     /// Whether the session has certainly ended, or was taken over by another connection.
@@ -108,11 +142,4 @@ impl SessionHandle {
             result = work => result,
         }
     }
-}
-
-fn presumed_expired() -> Error {
-    Error::new(
-        Reason::SessionExpired,
-        "no reply from the ensemble for the session's timeout: the session may have expired",
-    )
 }

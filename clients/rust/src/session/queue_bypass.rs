@@ -57,7 +57,7 @@ impl QueueBypass {
         let spare = self.core.channel_connections.lease_spare();
         match self.touch(&spare, deadline).await {
             Ok(sent_at) => {
-                confirm(&self.alive_until, sent_at + self.timeout);
+                confirm(&self.session, &self.alive_until, sent_at, self.timeout);
                 // Otherwise the Channel may have lost its connection meanwhile, and reports its own recovery.
                 if self.is_behind_transfer() {
                     self.session.channel.set_session_state(SessionState::Connected);

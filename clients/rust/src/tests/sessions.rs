@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use futures_util::{FutureExt as _, StreamExt as _};
+use quorate_fixtures::captured_log::CapturedLog;
 use quorate_proto::v1;
 use v1::channel_operation::Operation;
 
@@ -292,4 +293,58 @@ async fn many_sessions_use_several_connections() {
         session.as_ref().expect("opened").set("/a", "").await.expect("set");
     }
     assert_eq!(fake.state.lock().connections, 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn loss_says_that_no_server_answered() {
+    let fake = FakeEnsemble::default();
+    let session = fake.client().open_session(TIMEOUT).await.expect("opened");
+    fake.state.lock().faults.extend([Fault::Silence; 100]);
+    let expected = format!("the session may have expired: no server answered for {}.0 s", TIMEOUT.as_secs());
+    assert_eq!(session.lost().await.message(), expected);
+    tokio::time::sleep(TIMEOUT).await;
+    assert_eq!(session.lost().await.message(), expected, "the cause is that of the moment of the loss");
+}
+
+#[tokio::test(start_paused = true)]
+async fn loss_says_that_a_server_refused() {
+    for reason in [v1::ErrorReason::Unavailable, v1::ErrorReason::NoAuth] {
+        let fake = FakeEnsemble::default();
+        let session = fake.client().open_session(TIMEOUT).await.expect("opened");
+        fake.state.lock().faults.extend([Fault::Refuse(reason); 1_000]);
+        let lost = session.lost().await;
+        assert!(lost.message().contains("a server refused its keep-alives for "), "{reason:?}: {lost}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn loss_says_that_the_process_did_not_run() {
+    let log = CapturedLog::start();
+    let fake = FakeEnsemble::default();
+    let session = fake.client().open_session(TIMEOUT).await.expect("opened");
+    tokio::time::sleep(TIMEOUT / 2).await;
+    SIMULATED_SUSPENSION.set(SIMULATED_SUSPENSION.get() + 2 * TIMEOUT);
+    let lost = session.lost().await;
+    assert!(lost.message().contains("this process did not run for "), "{lost}");
+    // Neither the pause nor its verdict outlasts the next confirmation.
+    tokio::time::sleep(TIMEOUT).await;
+    assert!(session.remaining() > Duration::ZERO);
+    fake.state.lock().faults.extend([Fault::Silence; 100]);
+    let lost = session.lost().await;
+    assert!(lost.message().contains("no server answered for "), "{lost}");
+    tokio::time::sleep(TIMEOUT).await;
+    assert_eq!(["lost: this process did not run", "lost: no server answered"].map(|text| log.count(text)), [1, 1]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn end_is_logged_unless_the_owner_closes_the_session() {
+    let log = CapturedLog::start();
+    let fake = FakeEnsemble::default();
+    fake.client().open_session(TIMEOUT).await.expect("opened").close().await.expect("closed");
+    let session = fake.client().open_session(TIMEOUT).await.expect("opened");
+    fake.state.lock().sessions.clear();
+    let lost = session.lost().await;
+    tokio::time::sleep(2 * TIMEOUT).await;
+    assert_eq!(session.lost().await.message(), lost.message(), "the silence after the end is no cause");
+    assert_eq!(["session lost", "lost: a server reported that it has ended"].map(|text| log.count(text)), [1, 1]);
 }

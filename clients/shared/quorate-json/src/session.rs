@@ -43,21 +43,21 @@ pub struct SessionDocument<'a> {
 /// The client that has last kept a session alive.
 #[derive(Serialize, ToSchema)]
 #[schema(as = SessionClient)]
-struct ClientDocument<'a> {
+pub(crate) struct ClientDocument<'a> {
     /// The server that the client is connected to.
     #[schema(example = 2)]
-    server_id: u32,
+    pub(crate) server_id: u32,
     /// `grpc`, `zookeeper`, or `http` for the server's own HTTP API.
     #[schema(example = "grpc")]
-    api: &'a str,
+    pub(crate) api: &'a str,
     /// `IP:PORT` of the client, or of a proxy or gateway in between; null for `http`.
     #[schema(required, example = "10.0.0.7:51234")]
-    address: Option<&'a str>,
+    pub(crate) address: Option<&'a str>,
     /// An identity that the client has proven; null if there is none.
     #[schema(required, example = "jwt:corp/alice")]
-    caller: Option<&'a str>,
+    pub(crate) caller: Option<&'a str>,
     /// Its connection has ended, and it has not returned. Always false for clients that keep no stream open.
-    disconnected: bool,
+    pub(crate) disconnected: bool,
 }
 
 impl<'a> From<&'a ListedSession> for SessionDocument<'a> {

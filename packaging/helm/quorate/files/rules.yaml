@@ -84,9 +84,8 @@ groups:
         annotations:
           summary: "{{ $labels.job }} elects a leader repeatedly"
           action: >-
-            `quorate members` shows the latency of each server, and `quorate status` a slow disk. Also check for stalls,
-            and for packet loss between the servers.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/trouble.md#no-quorum
+            `quorate events` says why each election began, such as a paused server, a slow disk or a broken link.
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/trouble.md#causes
 
       - alert: QuorateBehind
         expr: max by (job) (quorate_applied_zxid) - on (job) group_right () quorate_applied_zxid > 100000

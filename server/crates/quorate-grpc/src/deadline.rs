@@ -73,7 +73,7 @@ pub(super) fn idempotency_of(method: Method) -> Idempotency {
         | Method::Lock(Lock::Renew | Lock::Observe)
         | Method::Cluster(Cluster::Status | Cluster::Members | Cluster::TransferLeadership | Cluster::WhoAmI)
         | Method::Cluster(Cluster::ListProviders | Cluster::Digest | Cluster::Snapshot | Cluster::ReportBackup)
-        | Method::Monitor(Monitor::ListServers | Monitor::GetLoad)
+        | Method::Monitor(Monitor::ListServers | Monitor::GetLoad | Monitor::ListEvents)
         | Method::Takeover(Takeover::GetTakeover)
         | Method::Tenant(Tenant::GetTenant | Tenant::ListTenants) => Idempotency::Read,
     }

@@ -1,12 +1,15 @@
-//! `MonitorService`: the figures and the load of all servers, for operators.
+//! `MonitorService`: the figures, the load and the events of all servers, for operators.
+
+mod releases;
 
 use quorate_proto::rpc::MonitorMethod;
 use quorate_proto::v1;
 use quorate_runtime::monitor;
-use quorate_types::{Code, Error, LeaderOp, LocalOp, SessionId, SessionQuery};
+use quorate_tree::check_scope;
+use quorate_types::{Code, Error, LeaderOp, LocalOp, Op, SessionId, SessionQuery};
 
 use super::cluster::{check_caller, read_status};
-use super::convert::Refusal;
+use super::convert::{Refusal, parse_path};
 use super::error;
 use super::incoming_call::IncomingCall;
 use super::options::Call;
@@ -20,6 +23,7 @@ pub(super) async fn serve(method: MonitorMethod, call: IncomingCall<'_>) -> Answ
     match method {
         MonitorMethod::ListServers => list_servers(call).await,
         MonitorMethod::GetLoad => get_load(call).await,
+        MonitorMethod::ListEvents => list_events(call).await,
     }
 }
 
@@ -44,16 +48,44 @@ async fn get_load(incoming: IncomingCall<'_>) -> Answer {
     let handles = &incoming.router.handles;
     let handler = async move |call: Call, v1::GetLoadRequest { limit }: v1::GetLoadRequest| {
         // The load tells as much about other clients as the list of sessions.
-        let sessions = LeaderOp::Sessions(SessionQuery::One(SessionId::NONE));
-        check_caller(&sessions.into(), "load", &call, handles.audit.as_ref())?;
+        check_caller(&list_sessions(), "load", &call, handles.audit.as_ref())?;
         let limit = match limit as usize {
             0 => LIMIT,
             limit @ ..=monitor::LIMIT_MAX => limit,
             _ => return Err(error::refused(&Refusal::bad("limit", format!("must be at most {}", monitor::LIMIT_MAX)))),
         };
         let load = monitor::load(handles, &call.caller, limit, call.deadline_ms).await;
-        let load = load.ok_or_else(|| error::plain(&Error::new(Code::Unavailable, "the server is shutting down")))?;
+        let load = load.ok_or_else(shutting_down)?;
         Ok(v1::GetLoadResponse { header: Some(reply_header(&handles.published.header())), ..load })
     };
     incoming.unary(handler).await
+}
+
+async fn list_events(incoming: IncomingCall<'_>) -> Answer {
+    let handles = &incoming.router.handles;
+    let handler = async move |call: Call, request: v1::ListEventsRequest| {
+        let top = match request.path.is_empty() {
+            true => None,
+            false => Some(parse_path(request.path.clone()).map_err(|refusal| error::refused(&refusal))?),
+        };
+        // With a path, a caller that may only read znodes still gets what their history tells.
+        if top.is_none() || check_scope(&LocalOp::Sync.into(), &call.caller).is_err() {
+            check_caller(&list_sessions(), "events", &call, handles.audit.as_ref())?;
+        }
+        let response = monitor::events(handles, &request, &call.caller, call.deadline_ms).await;
+        let mut response = response.ok_or_else(shutting_down)?;
+        if let Some(top) = top {
+            releases::add(&mut response, top, &request, handles, &call).await?;
+        }
+        Ok(v1::ListEventsResponse { header: Some(reply_header(&handles.published.header())), ..response })
+    };
+    incoming.unary(handler).await
+}
+
+fn list_sessions() -> Op {
+    LeaderOp::Sessions(SessionQuery::One(SessionId::NONE)).into()
+}
+
+fn shutting_down() -> tonic::Status {
+    error::plain(&Error::new(Code::Unavailable, "the server is shutting down"))
 }

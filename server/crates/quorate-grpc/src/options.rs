@@ -82,6 +82,7 @@ impl Call {
             op,
             caller: Arc::clone(&self.caller),
             session: self.session,
+            is_by_operator: false,
             min_zxid: Zxid::ZERO,
             timeline: TimelineClaim::AssumedCurrent,
             consistency: Consistency::Session,

@@ -1,4 +1,4 @@
-//! Queries: one server asks the other members for their figures or their load, on behalf of an operator.
+//! Queries: one server asks the other members for their figures, load or events, on behalf of an operator.
 //!
 //! A query has a connection of its own, and does not involve the driver or a leader. Only members whose link is up are
 //! asked, and the wait ends when the link does. So a dead server delays no query.
@@ -30,7 +30,7 @@ pub type Answerer = Box<dyn Fn(Question) -> BoxFuture<'static, Option<Bytes>> + 
 pub enum Unanswered {
     /// The link to the member is down.
     Unlinked,
-    /// The member lacks [`Features::QUERIES`].
+    /// The member does not know the question.
     OlderRelease,
     Failed(String),
 }
@@ -65,7 +65,11 @@ pub(super) async fn ask(
     patience: Duration,
 ) -> Result<Bytes, Unanswered> {
     let mut features = link.features.subscribe();
-    if !features.borrow().ok_or(Unanswered::Unlinked)?.contains(Features::QUERIES) {
+    let needed = match question {
+        Question::Figures(_) | Question::Load(_) | Question::FillerBytes(_) => Features::QUERIES,
+        Question::Events(_) => Features::EVENTS,
+    };
+    if !features.borrow().ok_or(Unanswered::Unlinked)?.contains(needed) {
         return Err(Unanswered::OlderRelease);
     }
     let limit = shared.route(to).query_limit().min(patience);

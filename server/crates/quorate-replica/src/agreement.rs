@@ -283,6 +283,7 @@ fn needs_earlier_txns(output: &Output) -> bool {
         | Output::FromLearner { .. }
         | Output::FromLeader(_)
         | Output::Digest(_)
+        | Output::Decision(_)
         | Output::Peer(_) => false,
     }
 }

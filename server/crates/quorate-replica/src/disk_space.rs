@@ -10,6 +10,7 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use quorate_types::{Code, Error, Features, Proposal, ServerId, TakeoverStep, Update, WriteOp};
+use quorate_zab::HandoverCause;
 
 use crate::context::Context;
 use crate::effect::SnapshotOp;
@@ -165,7 +166,7 @@ impl DiskSpace {
         self.transfer_wait_since_ms = Some(cx.now_ms());
         let has_space = |server: &ServerId| *server != cx.config.server && !self.full_learners.contains(server);
         // Fails if no such server votes and is up to date.
-        let _ = cx.agreement.zab.transfer_to_one(|server| has_space(&server));
+        let _ = cx.agreement.zab.transfer_to_one(|server| has_space(&server), HandoverCause::FullDisk);
     }
 
     /// Rejects an operation for which there is too little space. Deletes are accepted while writes of data are already

@@ -12,7 +12,7 @@ use quorate_types::{
 };
 use quorate_zab::{Halt, Message, PeerOutput, SnapshotBase};
 
-use crate::{OutboxReservation, UnknownTxn, WatchIds};
+use crate::{Decision, OutboxReservation, UnknownTxn, WatchIds};
 
 /// The effects of one or more steps. The driver carries them out, then clears the lists and reuses them.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -31,6 +31,8 @@ pub struct Effects {
     pub peers: Vec<PeerOutput>,
     /// Each check is answered by [`crate::Input::AddressChecked`].
     pub addresses: Vec<AddressCheck>,
+    /// For operators.
+    pub decisions: Vec<Decision>,
     /// Set when this server has to stop.
     pub halted: Option<Halted>,
 }
@@ -70,6 +72,7 @@ impl Effects {
         self.reservations.clear();
         self.peers.clear();
         self.addresses.clear();
+        self.decisions.clear();
     }
 
     /// Whether clients wait for these effects, while other servers only learn what is committed.

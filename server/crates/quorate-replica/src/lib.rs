@@ -30,6 +30,7 @@
 //! | `timeline` | rejects zxids from before the restore of a backup, or from another ensemble |
 //! | [`history`], `watch/` | the window of past changes, and the watches |
 //! | [`input`], [`effect`], `messages` | inputs, effects and messages between replicas, as plain data |
+//! | [`decision`] | what operators learn about elections, their own requests, and the ends of sessions |
 //! | [`outbox`] | the bounded queue between a replica and one client |
 //! | `reservations` | flow control: the memory for replies and slices, for which an outbox may have to wait |
 //! | [`recovery`] | builds a replica from a snapshot and a log |
@@ -53,6 +54,7 @@ extern crate std;
 mod agreement;
 pub mod config;
 mod context;
+pub mod decision;
 mod deletion_budget;
 mod disk_space;
 pub mod effect;
@@ -95,6 +97,7 @@ mod work_budget;
 mod writes;
 
 pub use config::Config;
+pub use decision::Decision;
 pub use effect::{AddressCheck, Delivery, DiskOp, Effects, Halted, SessionEnd, SnapshotOp, WatchItem, ZkEvent};
 pub use input::{Checked, ClientInput, Control, Damage, DiskInput, Input, LoadedState, Order, SpaceLevel};
 pub use membership::config_znode::MemberLines;

@@ -433,7 +433,8 @@ mod tests {
         let request = request.with(Forwarded::Propose(Proposal::Update(Update::CloseSession)));
         let (outbox, tag) = (OutboxId(u64::MAX), Tag(7));
         let (api, address, caller) = ("grpc".to_owned(), "10.0.0.7:4000".to_owned(), String::new());
-        let client = SessionClient { server: ServerId(2), api, address, caller, is_disconnected: true };
+        let client =
+            SessionClient { server: ServerId(2), api, address, caller, stream: quorate_types::ClientStream::Closed };
         let valid = |origin| Checksum::Valid { digest: u128::MAX - 1, origin };
         let checksums = [valid(None), valid(Some(CopyOrigin { from: ServerId(2), zxid: Zxid(5) })), Checksum::Corrupt];
         let to_leader = [

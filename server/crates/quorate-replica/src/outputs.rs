@@ -15,6 +15,7 @@ use quorate_zab::{ConnectionId, Output, PeerOutput};
 
 use crate::agreement::Serving;
 use crate::context::ConfirmedReadIndex;
+use crate::decision::Decision;
 use crate::effect::{AddressCheck, DiskOp, Halted, SnapshotOp};
 use crate::errors::{outcome_unknown, session_moved};
 use crate::installation::Installation;
@@ -68,6 +69,7 @@ impl Replica {
             Output::FromLearner { connection, server, payload } => self.on_learner_message(connection, server, payload),
             Output::FromLeader(payload) => self.on_leader_message(payload),
             Output::Digest(digest) => self.scrubber.on_leader_digest(digest, &mut self.cx),
+            Output::Decision(decision) => self.cx.effects.decisions.push(Decision::Agreement(decision)),
             Output::Halt(halt) => drop(self.cx.effects.halted.get_or_insert(Halted::Agreement(halt))),
             Output::Peer(output) => {
                 if let PeerOutput::MembersChanged(members) = &output {
@@ -134,6 +136,7 @@ impl Replica {
         }
         let sessions: Option<Vec<SessionId>> =
             txn.replaces_state().then(|| self.cx.tree.sessions().map(|session| session.id).collect());
+        self.sessions.report_ends(zxid, txn, &mut self.cx);
         self.watches.history_mut().add_tenant_restore(zxid, txn, &self.cx.tree);
         let changes = self.cx.tree.apply(zxid, txn);
         self.apply_budget.charge_updates(updates_of(txn).max(changes.len()));
@@ -399,7 +402,7 @@ impl Replica {
                 self.on_learner_request(request);
             }
             ToLeader::Touched(sessions) => self.sessions.on_touched(connection, server, sessions, &mut self.cx),
-            ToLeader::Clients(reports) => self.sessions.on_clients_reported(reports, &self.cx),
+            ToLeader::Clients(reports) => self.sessions.on_clients_reported(connection, reports, &self.cx),
             ToLeader::Claim { outbox, tag, session } => {
                 let requester = Requester::Remote { connection, server, outbox, tag };
                 self.sessions.on_claim(requester, session, &mut self.cx);

@@ -10,7 +10,7 @@ mod workload;
 
 use quorate_tree::{Flip, Tree};
 use quorate_types::{Code, Error, LogHints, Now, OutboxId, Role, Zxid};
-use quorate_zab::{Digest, Zab};
+use quorate_zab::{Digest, HandoverCause, Zab};
 
 pub use self::workload::Workload;
 use crate::agreement::Agreement;
@@ -286,7 +286,7 @@ impl Replica {
             Control::MarkProgress => self.watches.mark_all(),
             Control::SuspendReads(outboxes) => self.cx.pipeline.suspend(outboxes),
             Control::ResumeReads(outbox) => self.cx.pipeline.resume(outbox),
-            Control::TransferLeadership => _ = self.cx.agreement.zab.transfer(None),
+            Control::TransferLeadership => _ = self.cx.agreement.zab.transfer(None, HandoverCause::Shutdown),
             Control::MemberList(list) => self.membership.announce_member_list(list),
         }
     }

@@ -11,10 +11,11 @@ use alloc::vec::Vec;
 use quorate_tree::{Prepared, check_scope};
 use quorate_types::{
     Caller, Code, Error, Features, LeaderOp, LocalOp, Op, OutboxId, Proposal, Reconfigure, Request, SessionId, Tag,
-    TakeoverRequest, Update, Zxid,
+    TakeoverRequest, TxnBody, Update, Zxid,
 };
 
 use crate::agreement::Serving;
+use crate::decision::{Decision, EndCause, Operator, OperatorRequest};
 use crate::errors::{deadline_exceeded, deadline_passed_before_start, other_timeline, session_expired, snapshot_full};
 use crate::messages::encode_request;
 use crate::replica::Replica;
@@ -47,6 +48,10 @@ impl Replica {
             self.sessions.touch_if_valid(&request, SessionUse::Read, &self.cx);
             return self.cx.answer(outbox, tag, Err(error));
         }
+        if let Some(requested) = OperatorRequest::of(&request.op) {
+            let operator = Operator::of(&request.caller);
+            self.cx.effects.decisions.push(Decision::Requested { operator, request: requested });
+        }
         let (op, request) = request.split();
         match op {
             Op::Update(op) => {
@@ -64,7 +69,8 @@ impl Replica {
                 Ok(secret) => {
                     // Without an origin, because the operator is not the client of the session.
                     let request = Request { session: Some((id, secret)), origin: None, request_id: None, ..request };
-                    let request = request.with(Proposal::Update(Update::CloseSession));
+                    let request =
+                        Request { is_by_operator: true, ..request.with(Proposal::Update(Update::CloseSession)) };
                     lane.add_write(tag, load.add_write(&request));
                     self.handle_write(outbox, tag, request);
                 }
@@ -168,6 +174,7 @@ impl Replica {
         }
         let zab = &self.cx.agreement.zab;
         request.in_doubt_since_ms.take_if(|_| !zab.features_of(self.cx.agreement.leader()).contains(Features::DOUBTS));
+        request.is_by_operator &= zab.features_of(self.cx.agreement.leader()).contains(Features::EVENTS);
         // A write that cannot be forwarded keeps its entries, because the next leader may know them.
         let adapted = protection::for_older_leader(&request, &self.cx);
         let remaining_ms = match request.deadline_ms {
@@ -286,6 +293,9 @@ impl Replica {
                     (Update::Restore(_), _) => self.restores.on_step(self.cx.now_ms()),
                     _ => {}
                 }
+                if let TxnBody::CloseSession { id, .. } = txn.body {
+                    self.sessions.on_end_proposed(id, zxid, end_cause(update, request));
+                }
                 self.cx.agreement.propose(zxid, &txn);
             }
             Prepared::Answer(response) => self.cx.answer_without_txn(requester, response),
@@ -402,6 +412,15 @@ impl Replica {
                 Waiting::Claim { .. } | Waiting::Answer { .. } | Waiting::Staleness { .. } => {}
             }
         }
+    }
+}
+
+/// Why a request ends a session.
+fn end_cause(update: &Update, request: &Request<Proposal>) -> EndCause {
+    match update {
+        Update::Restore(_) => EndCause::BackupRestored,
+        _ if request.is_by_operator => EndCause::EndedByOperator(Operator::of(&request.caller)),
+        _ => EndCause::ClosedByOwner,
     }
 }
 

@@ -2,6 +2,7 @@
 //! passed. [`ownership`] decides which connection a session belongs to.
 
 pub(crate) mod directory;
+mod ends;
 mod ownership;
 pub(crate) mod table;
 
@@ -12,14 +13,16 @@ use alloc::vec::Vec;
 use quorate_tree::{GradualMap, Prepared, Session, Tree};
 use quorate_types::{
     Caller, Code, Error, Features, LeaderOp, OutboxId, Reply, Request, Scopes, ServerId, SessionId, SessionQuery,
-    SessionSecret, Tag, Update, Zxid,
+    SessionSecret, Tag, Txn, Update, Zxid,
 };
 use quorate_zab::ConnectionId;
 
 use self::directory::{ClientReport, Directory, follows_leader_with_lists};
+use self::ends::Ends;
 use self::ownership::OwnerLocation;
 use self::table::{CloseReason, SessionTable};
 use crate::context::Context;
+use crate::decision::EndCause;
 use crate::deletion_budget::DeletionBudget;
 use crate::effect::{Delivery, SessionEnd};
 use crate::errors::session_expired;
@@ -50,6 +53,7 @@ pub(crate) enum SessionUse {
 pub(crate) struct Sessions {
     table: SessionTable,
     directory: Directory,
+    ends: Ends,
     /// On a learner: sessions with requests since the last report to the leader.
     touched: BTreeSet<SessionId>,
     /// When a session was first [excused](Sessions::excuse) since its last request.
@@ -72,6 +76,7 @@ impl Sessions {
         Sessions {
             table: SessionTable::new(hash_seed),
             directory: Directory::new(hash_seed),
+            ends: Ends::default(),
             touched: BTreeSet::new(),
             excused_since_ms: BTreeMap::new(),
             expiring: BTreeMap::new(),
@@ -150,8 +155,10 @@ impl Sessions {
                 return self.expiry_budget.has_room_in_next_turn();
             }
             let (mut bytes, last) = (0, cx.agreement.zab.history().last());
+            let mut expired = None;
             let can_propose = cx.propose_internal(|pending, tree, zxid| {
                 let id = self.table.next_expired(&mut alive_max)?;
+                expired = Some((id, zxid));
                 let prepared = pending.prepare_internal(tree, &Update::CloseSession, id, zxid, wall_ms);
                 // The txn omits a long list of ephemerals.
                 let ephemerals = tree.session(id).map_or(0, |session| session.ephemerals as usize);
@@ -161,6 +168,9 @@ impl Sessions {
             });
             if !can_propose {
                 return false;
+            }
+            if let Some((id, zxid)) = expired.filter(|(_, zxid)| *zxid == cx.agreement.zab.history().last()) {
+                self.ends.on_proposed(id, zxid, self.directory.expiry_cause(id, &self.table, cx));
             }
             self.expiry_budget.charge(bytes, last, cx);
         }
@@ -198,6 +208,7 @@ impl Sessions {
         self.table.clear();
         self.restart_timeouts(&cx.tree);
         self.directory.on_state_loaded(cx);
+        self.ends.on_state_loaded();
     }
 
     // ---- Heartbeats ------------------------------------------------------------------------------------------------
@@ -298,7 +309,7 @@ impl Sessions {
             let touched = core::mem::take(&mut self.touched).into_iter().collect();
             cx.agreement.send_to_leader(&ToLeader::Touched(touched));
         }
-        self.directory.report(cx);
+        self.directory.report(&self.table, cx);
         self.expiring.retain(|_, through| *through > cx.tree.applied());
     }
 
@@ -346,8 +357,18 @@ impl Sessions {
     }
 
     /// On a leader: notes the clients that a learner has reported.
-    pub(crate) fn on_clients_reported(&mut self, reports: Vec<ClientReport>, cx: &Context) {
-        self.directory.on_reports(reports, cx);
+    pub(crate) fn on_clients_reported(&mut self, connection: ConnectionId, reports: Vec<ClientReport>, cx: &Context) {
+        self.directory.on_reports(connection, reports, cx);
+    }
+
+    /// On a leader: notes why the txn at `zxid`, which a request has caused, ends a session.
+    pub(crate) fn on_end_proposed(&mut self, id: SessionId, zxid: Zxid, cause: EndCause) {
+        self.ends.on_proposed(id, zxid, cause);
+    }
+
+    /// Reports the sessions that a txn ends. Call it before the txn is applied.
+    pub(crate) fn report_ends(&mut self, zxid: Zxid, txn: &Txn, cx: &mut Context) {
+        self.ends.report(zxid, txn, &self.directory, cx);
     }
 
     /// Whether this server keeps anything about a session that has ended.

@@ -29,6 +29,7 @@ use self::surroundings::Surroundings;
 use crate::audit::RequestTracker;
 use crate::clock::JumpDetector;
 use crate::disk::Disk;
+use crate::events::observation::{LinkObserver, PauseDetector};
 use crate::handles::Handles;
 use crate::inbox::{Drained, PeerItem};
 use crate::scheduler::{Scheduler, Ticked};
@@ -67,6 +68,7 @@ pub struct Driver {
     /// `Instant` does not include the time of a suspended machine.
     armed_ms: u64,
     jumps: JumpDetector,
+    pauses: PauseDetector,
 }
 
 impl Driver {
@@ -89,11 +91,12 @@ impl Driver {
             scheduler,
             replica,
             authenticator,
-            surroundings: Surroundings { handles: Arc::clone(&handles), disk, audit },
+            surroundings: Surroundings { handles: Arc::clone(&handles), disk, audit, links: LinkObserver::default() },
             handles,
             drained: Drained::default(),
             armed_ms: 0,
             jumps: JumpDetector::default(),
+            pauses: PauseDetector::default(),
         }
     }
 
@@ -176,6 +179,9 @@ impl Driver {
         let began = Instant::now();
         let now = self.handles.clock.now();
         self.handles.published.set_now(now.monotonic_ms);
+        if let Some(pause) = self.pauses.on_turn(now.monotonic_ms) {
+            self.handles.events.observe(&pause, now);
+        }
         self.replica.step(Input::Control(Control::SpareBytes(self.handles.flow.spare_bytes())), now);
         let spare = SpareMemory { share_bytes: PROCESS.share(), may_add_watches: PROCESS.can_admit(Category::Watches) };
         self.replica.step(Input::Control(Control::SpareMemory(spare)), now);
@@ -251,6 +257,10 @@ impl Driver {
     /// Flushes the replica and carries out the effects of the turn.
     fn finish_turn(&mut self, now: Now) {
         self.replica.flush(now);
+        // Before the status, so that the log has a cause before its consequence.
+        for decision in self.replica.effects_mut().decisions.drain(..) {
+            self.handles.events.record(decision, now);
+        }
         self.publish();
         let effects = self.replica.effects_mut();
         self.surroundings.disk.submit(effects);

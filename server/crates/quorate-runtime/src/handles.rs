@@ -10,6 +10,7 @@ use quorate_types::{ClusterId, ServerId};
 
 use crate::audit::AuditLog;
 use crate::clock::Clock;
+use crate::events::Events;
 use crate::inbox::Inbox;
 use crate::inbox::tenant_traffic::Traffic;
 use crate::monitor::Monitor;
@@ -28,6 +29,7 @@ pub struct Handles {
     /// Has the memory for the large messages of all APIs.
     pub flow: Flow,
     pub metrics: Arc<Metrics>,
+    pub events: Events,
     pub monitor: Monitor,
     pub stage_times: Arc<StageTimes>,
     pub audit: Option<AuditLog>,
@@ -63,6 +65,7 @@ impl Handles {
             clock,
             traffic,
             flow,
+            events: Events::new(&metrics),
             metrics,
             monitor: Monitor::default(),
             stage_times: Arc::default(),

@@ -11,7 +11,8 @@
 //! [`driver`] is the loop: drain, step, flush, dispatch. [`scheduler`] decides what each of its turns does. [`disk`] has
 //! the log thread and the snapshot thread, which run the code in [`durable`]. The other parts of a server use the
 //! runtime through its [`handles`]. They read [`published`] without a request to the replica, and report to
-//! [`telemetry`] and to the [`audit`] log. [`monitor`] collects the figures and the load of all servers.
+//! [`telemetry`] and to the [`audit`] log. [`events`] keeps the causes of elections and of the ends of sessions.
+//! [`monitor`] collects the figures, the load and the events of all servers.
 //!
 //! Tenants are served fairly, and have limits:
 //!
@@ -33,6 +34,7 @@ pub mod delivery_queue;
 pub mod disk;
 pub mod driver;
 pub mod durable;
+pub mod events;
 pub mod handles;
 pub mod inbox;
 #[cfg(any(test, feature = "mock-driver"))]

@@ -1,8 +1,9 @@
-//! `Monitor`: the figures and the load of all servers, for operators.
+//! `Monitor`: the figures, the load and the events of all servers, for operators.
 //!
 //! Each server keeps its own recent past in memory. The server that an operator asks collects the answers of the other
 //! members with [`quorate_peers::Queries`], which need no leader.
 
+mod events;
 mod figures;
 mod load;
 mod pool;
@@ -23,9 +24,10 @@ use quorate_proto::peer::v1::{FiguresQuestion, LoadQuestion};
 use quorate_proto::v1::{self, AbsenceReason};
 use quorate_replica::Replica;
 use quorate_sync::Mutex;
-use quorate_types::{Caller, Members, TenantName};
+use quorate_types::{Caller, ClientStream, Members, SessionClient, TenantName};
 use tokio::sync::{Semaphore, oneshot};
 
+pub use self::events::{ended_no_session, events};
 use self::figures::Figures;
 use self::tokens::Tokens;
 use crate::handles::Handles;
@@ -34,8 +36,8 @@ use crate::scheduler::Scheduler;
 /// Maximum length of the lists of paths and clients that a caller gets.
 pub const LIMIT_MAX: usize = 100;
 
-/// Maximum number of calls for the load that a server works on, and of rankings that it makes for any servers. Further
-/// ones wait. A ranking takes some megabytes, and a thread for some milliseconds.
+/// Maximum number of calls for the load, and for events, that a server works on, and of rankings that it makes for any
+/// servers. Further ones wait. A ranking takes some megabytes, and a thread for some milliseconds.
 const CONCURRENT_MAX: usize = 2;
 
 /// Time after which a driver that has not carried out a look has stopped.
@@ -52,6 +54,7 @@ pub struct Monitor {
     /// Not set on a standalone server.
     queries: OnceLock<Queries>,
     calls: Semaphore,
+    event_calls: Semaphore,
     rankings: Arc<Semaphore>,
     /// Each with a reference that its caller shares while it waits. Each holder of a permit waits for at most one look.
     looks: Mutex<VecDeque<(Look, Arc<()>)>>,
@@ -65,6 +68,7 @@ impl Default for Monitor {
             members: Mutex::default(),
             queries: OnceLock::new(),
             calls: Semaphore::new(CONCURRENT_MAX),
+            event_calls: Semaphore::new(CONCURRENT_MAX),
             rankings: Arc::new(Semaphore::new(CONCURRENT_MAX)),
             looks: Mutex::default(),
         }
@@ -113,6 +117,7 @@ pub fn connect(handles: &Arc<Handles>, peers: &Peers) {
         Box::pin(async move {
             match question {
                 Question::Figures(question) => Some(figures::of(&handles, question.history_ms).encode_to_vec().into()),
+                Question::Events(question) => Some(events::of(&handles, &question).encode_to_vec().into()),
                 Question::FillerBytes(bytes) => Some(vec![0; bytes.min(FILLER_BYTES_MAX) as usize].into()),
                 Question::Load(LoadQuestion { tenant }) => {
                     let tenant = (!tenant.is_empty()).then(|| TenantName::new(&tenant)).transpose().ok()?;
@@ -174,14 +179,22 @@ pub async fn load(
     for (_, answer) in answers {
         match answer {
             Ok(ranking) => rankings.push(ranking),
-            // The reason has the addresses of servers, which tenants do not get elsewhere.
-            Err(absence) if caller.tenant.is_some() => {
-                absent.push(v1::Absence { text: "it has not reported".to_owned(), ..absence })
-            }
-            Err(absence) => absent.push(absence),
+            Err(absence) => absent.push(for_caller(absence, caller)),
         }
     }
     Some(v1::GetLoadResponse { absent, ..load::combine(handles, rankings, caller, limit).await? })
+}
+
+pub fn wire_client(SessionClient { server, api, address, caller, stream }: SessionClient) -> v1::SessionClient {
+    v1::SessionClient { server_id: server.0.into(), api, address, caller, disconnected: stream == ClientStream::Closed }
+}
+
+/// The reason of an absence has the addresses of servers, which tenants do not get elsewhere.
+fn for_caller(absence: v1::Absence, caller: &Caller) -> v1::Absence {
+    match caller.tenant {
+        Some(_) => v1::Absence { text: "it has not reported".to_owned(), ..absence },
+        None => absence,
+    }
 }
 
 async fn ask_all<M: Message + Default>(

@@ -90,6 +90,10 @@ bitflags::bitflags! {
 
         /// A txn may name its [`crate::Author`].
         const AUTHORS = 1 << 25;
+
+        /// A server answers queries for its events. A leader accepts [`crate::Request::is_by_operator`] and
+        /// [`crate::ClientStream::Absent`].
+        const EVENTS = 1 << 26;
     }
 }
 

@@ -79,14 +79,14 @@ pub use request::{
 pub use restore::{Restore, RestoreTarget, TenantRestore};
 pub use scopes::Scopes;
 pub use search::{Search, SearchTarget};
-pub use session_list::{ListedSession, SessionClient, SessionPage, SessionQuery};
+pub use session_list::{ClientStream, ListedSession, SessionClient, SessionPage, SessionQuery};
 pub use size::{ChildSize, Size, SizeQuery, SubtreeSize};
 pub use stat::Stat;
 pub use takeover::{Takeover, TakeoverRequest, TakeoverStatus, TakeoverStep};
 pub use tenant::{
     Tenant, TenantChange, TenantId, TenantLimits, TenantName, TenantOverhead, TenantQuery, TenantState, TenantUsage,
 };
-pub use time::{Now, PointInTime};
+pub use time::{Elapsed, Now, PointInTime};
 pub use timeline::{Timeline, TimelineClaim, TimelineId};
 pub use txn::{Route, Txn, TxnBody, TxnOp};
 pub use watch::{

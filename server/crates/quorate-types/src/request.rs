@@ -26,6 +26,8 @@ pub struct Request<O = Op> {
     /// The request's session, and the secret that proves that the caller owns the session. If the request's outbox is
     /// attached to a session ([`LocalOp::AttachSession`]), `None` means that session.
     pub session: Option<(SessionId, SessionSecret)>,
+    /// `session` is not the caller's own: an operator ends it. See [`Op::EndSession`].
+    pub is_by_operator: bool,
     /// The server replies only once it has applied this zxid.
     pub min_zxid: Zxid,
     /// Timeline of the zxids in the request: `min_zxid`, the start of a watch, the mzxid of a precondition.
@@ -69,6 +71,7 @@ impl Request {
             op: op.into(),
             caller,
             session: None,
+            is_by_operator: false,
             min_zxid: Zxid::ZERO,
             timeline: TimelineClaim::AssumedCurrent,
             consistency: Consistency::default(),
@@ -95,11 +98,12 @@ impl<O> Request<O> {
 
     fn replace<P>(self, op: P) -> (O, Request<P>) {
         let Request { caller, session, min_zxid, timeline, consistency, request_id, in_doubt_since_ms, .. } = self;
-        let Request { op: before, deadline_ms, origin, .. } = self;
+        let Request { op: before, is_by_operator, deadline_ms, origin, .. } = self;
         let request = Request {
             op,
             caller,
             session,
+            is_by_operator,
             min_zxid,
             timeline,
             consistency,

@@ -55,6 +55,16 @@ pub struct SessionClient {
     pub address: String,
     /// An identity that the client has proven, as `SCHEME:ID` without a secret; empty if there is none.
     pub caller: String,
-    /// The client's connection or stream has ended, and no request of the session has arrived since.
-    pub is_disconnected: bool,
+    pub stream: ClientStream,
+}
+
+/// The state of the connection or stream on which a client keeps its session alive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClientStream {
+    Open,
+    /// It has closed, and no request of the session has arrived since.
+    Closed,
+    /// The client sends each keep-alive as a call of its own. Only in a learner's report to a leader with
+    /// [`crate::Features::EVENTS`]; elsewhere, such a client counts as `Open`.
+    Absent,
 }

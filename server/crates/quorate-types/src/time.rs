@@ -1,5 +1,7 @@
 //! `Now`: the time at which the replica gets an input. The caller passes it in, because the replica reads no clock.
-//! `PointInTime`: a state of the past.
+//! `PointInTime`: a state of the past. `Elapsed`: a duration, for people.
+
+use core::fmt;
 
 use crate::Zxid;
 
@@ -27,6 +29,20 @@ impl PointInTime {
         match self {
             PointInTime::Zxid(last) => zxid <= last,
             PointInTime::TimeMs(last_ms) => time_ms <= last_ms,
+        }
+    }
+}
+
+/// A duration in milliseconds, displayed as "503 ms", "3.0 s" or "12 min".
+#[derive(Clone, Copy, Debug)]
+pub struct Elapsed(pub u64);
+
+impl fmt::Display for Elapsed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.0 {
+            ms @ ..1_000 => write!(f, "{ms} ms"),
+            ms @ ..600_000 => write!(f, "{}.{} s", ms / 1_000, ms % 1_000 / 100),
+            ms => write!(f, "{} min", ms / 60_000),
         }
     }
 }

@@ -14,8 +14,9 @@ mod synchronization;
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
-use quorate_types::{Epoch, JoinFailure, LogPosition, Role, ServerId, Zxid};
+use quorate_types::{Epoch, LogPosition, Role, ServerId, Zxid};
 
+use crate::decision::{Decision, LeaveCause};
 use crate::failure_detector::Heartbeat;
 use crate::input::SnapshotBase;
 use crate::local::{LeaderView, Local};
@@ -53,8 +54,6 @@ pub(crate) struct Follower {
     pending_reads: Vec<u64>,
     /// The end of the log when this attempt to follow began.
     began_at: Zxid,
-    /// Why this server leaves the leader, unless that is a change of the leadership.
-    failure: Option<JoinFailure>,
 }
 
 /// The step that a learner has reached.
@@ -98,7 +97,6 @@ impl Follower {
             redial_at_ms: None,
             pending_reads: Vec::new(),
             began_at: local.history.last(),
-            failure: None,
         }
     }
 
@@ -128,7 +126,7 @@ impl Follower {
             return None;
         }
         if !local.links.is_up(peer) {
-            return Some(Transition::Look);
+            return Some(Transition::Leave(LeaveCause::LeaderUnreachable));
         }
         self.redial_at_ms = Some(local.now_ms + local.config.timing.redial_ms);
         None
@@ -138,11 +136,12 @@ impl Follower {
         if self.connection != Some(connection) {
             return None;
         }
-        Some(self.fail(JoinFailure::Disconnected))
+        Some(Transition::Leave(LeaveCause::LeaderDisconnected))
     }
 
     pub(crate) fn on_link_down(&self, peer: ServerId) -> Option<Transition> {
-        (peer == self.leader && self.stage == Stage::Dialing).then_some(Transition::Look)
+        (peer == self.leader && self.stage == Stage::Dialing)
+            .then_some(Transition::Leave(LeaveCause::LeaderUnreachable))
     }
 
     pub(crate) fn on_message(
@@ -158,7 +157,7 @@ impl Follower {
         self.record_heartbeat(false, local);
         match message {
             Message::LeaderInfo { epoch } => return self.on_leader_info(epoch, local, out),
-            Message::Refused(refusal) => return Some(self.on_refused(refusal)),
+            Message::Refused(refusal) => return Some(on_refused(refusal)),
             _ => {}
         }
         if self.stage == Stage::AwaitingEpoch {
@@ -166,7 +165,7 @@ impl Follower {
             return None;
         }
         if message.epoch() != self.epoch {
-            return Some(self.fail(JoinFailure::Unexpected));
+            return Some(Transition::Leave(LeaveCause::UnexpectedMessage));
         }
         if matches!(message, Message::Append { .. } | Message::ToLearner { .. }) {
             self.pong_if_overdue(local, out);
@@ -184,12 +183,7 @@ impl Follower {
                 out.extend(ids.into_iter().map(|id| Output::ReadIndex { id, zxid }));
                 None
             }
-            Message::Handoff { target, .. } if target == local.me() => {
-                // All servers now follow this server, so their earlier notifications are out of date.
-                local.links.clear_notifications();
-                Some(if self.stage == Stage::Promised { Transition::ServeLog(self.leader) } else { Transition::Lead })
-            }
-            Message::Handoff { target, .. } => Some(Transition::Follow(target)),
+            Message::Handoff { target, .. } => Some(self.on_handoff(target, local, out)),
             Message::ToLearner { payload, .. } => {
                 out.push(Output::FromLeader(payload));
                 None
@@ -201,16 +195,18 @@ impl Follower {
             | Message::Ack { .. }
             | Message::Pong { .. }
             | Message::ReadIndex { .. }
-            | Message::ToLeader { .. } => Some(self.fail(JoinFailure::Unexpected)),
+            | Message::ToLeader { .. } => Some(Transition::Leave(LeaveCause::UnexpectedMessage)),
         }
     }
 
-    fn on_refused(&mut self, refusal: Refusal) -> Transition {
-        match refusal {
-            Refusal::NotLeading { .. } => Transition::Look,
-            Refusal::Removed { .. } => self.fail(JoinFailure::Removed),
-            Refusal::Diverged { common } => Transition::Halt(Halt::Diverged { common }),
+    fn on_handoff(&self, target: ServerId, local: &mut Local, out: &mut Vec<Output>) -> Transition {
+        out.push(Output::Decision(self.left_leader(LeaveCause::LeaderHandedOver { target }, local)));
+        if target != local.me() {
+            return Transition::Follow(target);
         }
+        // All servers now follow this server, so their earlier notifications are out of date.
+        local.links.clear_notifications();
+        if self.stage == Stage::Promised { Transition::ServeLog(self.leader) } else { Transition::Lead }
     }
 
     pub(crate) fn on_synced(&mut self, local: &mut Local, out: &mut Vec<Output>) {
@@ -250,22 +246,23 @@ impl Follower {
         if !matches!(self.stage, Stage::Receiving { .. }) {
             return None;
         }
-        Some(self.fail(JoinFailure::Snapshot))
+        Some(Transition::Leave(LeaveCause::SnapshotNotReceived))
     }
 
-    fn fail(&mut self, cause: JoinFailure) -> Transition {
-        self.failure = Some(cause);
-        Transition::Look
+    pub(crate) fn left_leader(&self, cause: LeaveCause, local: &Local) -> Decision {
+        Decision::LeftLeader { leader: self.leader, had_joined: local.has_leader, cause }
     }
 
     /// Notes how this attempt to follow has ended. On a poor link, a server may need many attempts that each add
     /// records.
-    pub(crate) fn record_attempt(&self, local: &mut Local) {
+    pub(crate) fn record_attempt(&self, end: &Transition, local: &mut Local) {
         if local.history.last() > self.began_at {
             local.join_attempts.on_progress();
         }
-        if let Some(cause) = self.failure {
-            local.join_attempts.on_failure(self.leader, cause, &local.config.timing, local.now_ms);
+        if let Transition::Leave(cause) = end
+            && let Some(failure) = cause.join_failure()
+        {
+            local.join_attempts.on_failure(self.leader, failure, &local.config.timing, local.now_ms);
         }
     }
 
@@ -321,5 +318,13 @@ impl Follower {
         if let Some(connection) = self.connection {
             local.close(connection, out);
         }
+    }
+}
+
+fn on_refused(refusal: Refusal) -> Transition {
+    match refusal {
+        Refusal::NotLeading { .. } => Transition::Leave(LeaveCause::NotLeading),
+        Refusal::Removed { .. } => Transition::Leave(LeaveCause::NoMember),
+        Refusal::Diverged { common } => Transition::Halt(Halt::Diverged { common }),
     }
 }

@@ -39,6 +39,7 @@ use self::learner::{EpochAck, Learner};
 use self::read_index::PendingReads;
 use self::slow_disk::SlowDisk;
 use self::transfer::Transfer;
+use crate::decision::{Decision, DropCause, StepDownCause};
 use crate::failure_detector::Heartbeat;
 use crate::links::FollowerInfo;
 use crate::local::{LeaderView, Local};
@@ -153,7 +154,7 @@ impl Leader {
     ) -> Option<Transition> {
         if self.learners.contains_key(&connection) {
             // The learner has sent its first message twice, which only a faulty server does.
-            self.drop_learner(connection, local, out);
+            self.drop_learner(connection, DropCause::InvalidMessage, local, out);
             return None;
         }
         if info.accepted_epoch >= EPOCH_MAX || local.is_foreign(&info.provenance) {
@@ -167,10 +168,10 @@ impl Leader {
         if joined_early && local.configs.is_voter(server) && info.config_version > own_version && !may_be_log_source {
             // The learner knows a committed configuration that this log does not hold, so another server has to lead.
             local.close(connection, out);
-            return Some(Transition::Look);
+            return Some(Transition::StepDown(StepDownCause::LogBehind { voter: server }));
         }
         if let Some(earlier_connection) = self.connection_with(server) {
-            self.drop_learner(earlier_connection, local, out);
+            self.drop_learner(earlier_connection, DropCause::LearnerReconnected, local, out);
         }
         let learner = Learner::new(server, info, joined_early, local.now_ms);
         if !joined_early && info.accepted_epoch > self.epoch {
@@ -196,12 +197,12 @@ impl Leader {
     ) -> Option<Transition> {
         let learner = self.learners.get_mut(&connection)?;
         if !learner.accepts(&message) {
-            self.drop_learner(connection, local, out);
+            self.drop_learner(connection, DropCause::InvalidMessage, local, out);
             return None;
         }
         match message {
             Message::NeedEpoch { at_least } if at_least >= EPOCH_MAX => {
-                self.drop_learner(connection, local, out);
+                self.drop_learner(connection, DropCause::InvalidMessage, local, out);
                 None
             }
             Message::NeedEpoch { at_least } => {
@@ -253,15 +254,15 @@ impl Leader {
             | Message::Handoff { .. }
             | Message::Refused(_)
             | Message::ToLearner { .. } => {
-                self.drop_learner(connection, local, out);
+                self.drop_learner(connection, DropCause::InvalidMessage, local, out);
                 None
             }
         }
     }
 
-    pub(crate) fn on_disconnected(&mut self, connection: ConnectionId) {
-        self.learners.remove(&connection);
-        self.reads.remove_learner(connection);
+    pub(crate) fn on_disconnected(&mut self, connection: ConnectionId, local: &mut Local, out: &mut Vec<Output>) {
+        debug_assert!(!local.links.is_open(connection), "{connection:?} is still open");
+        self.drop_learner(connection, DropCause::LearnerDisconnected, local, out);
     }
 
     pub(crate) fn on_synced(&mut self, local: &mut Local, out: &mut Vec<Output>) {
@@ -302,14 +303,17 @@ impl Leader {
     }
 
     /// Ends the connection with a learner, which may connect again.
-    fn drop_learner(&mut self, connection: ConnectionId, local: &mut Local, out: &mut Vec<Output>) {
-        self.on_disconnected(connection);
+    fn drop_learner(&mut self, connection: ConnectionId, cause: DropCause, local: &mut Local, out: &mut Vec<Output>) {
+        if let Some(learner) = self.learners.remove(&connection) {
+            out.push(Output::Decision(Decision::DroppedLearner { learner: learner.server, cause }));
+        }
+        self.reads.remove_learner(connection);
         local.close(connection, out);
     }
 
-    fn refuse(&mut self, connection: ConnectionId, refusal: Refusal, local: &mut Local, out: &mut Vec<Output>) {
-        local.send(connection, Message::Refused(refusal), out);
-        self.drop_learner(connection, local, out);
+    fn refuse_diverged(&mut self, connection: ConnectionId, common: Zxid, local: &mut Local, out: &mut Vec<Output>) {
+        local.send(connection, Message::Refused(Refusal::Diverged { common }), out);
+        self.drop_learner(connection, DropCause::Diverged { common }, local, out);
     }
 
     /// The learner with the id `server`, unless its disk has lost data ([`crate::VotingStatus::Amnesiac`]). It may have

@@ -19,7 +19,8 @@
 //! | --- | --- |
 //! | [`message`] | the messages between servers |
 //! | [`input`] | the events that agreement handles |
-//! | [`output`] | the actions that agreement requests, and its decisions |
+//! | [`output`] | the actions that agreement requests |
+//! | [`decision`] | the changes of roles that it reports, and all their causes |
 //! | [`zab`] | the transitions between roles |
 //! | `requests`, `status`, `view` | the methods of [`Zab`] that the replica calls: requests, and queries |
 //! | `election/` | phase 0: which server should try to lead |
@@ -65,6 +66,7 @@ extern crate std;
 
 mod ahead_of_disk;
 pub mod config;
+pub mod decision;
 mod disk_queue;
 mod election;
 mod expansion;
@@ -93,6 +95,7 @@ mod view;
 pub mod zab;
 
 pub use config::{Config, Limits, Timing};
+pub use decision::{Decision, DropCause, HandoverCause, LeaveCause, StepDownCause};
 pub use history::{History, SNAPSHOT_EPOCHS_MAX};
 pub use input::{Input, LogRead, Origin, SnapshotBase};
 pub use leading::reconfig::NotReconfigured;

@@ -86,6 +86,8 @@ pub(crate) struct Local {
     pub(crate) has_leader: bool,
     /// When this server last lost a leader under which it was serving.
     pub(crate) lost_leader_ms: Option<u64>,
+    /// When this server last lost a leader. Only evidence for decisions.
+    pub(crate) leaderless_since_ms: Option<u64>,
     /// How long the last leader, or its quorum, had been silent when this server lost it.
     pub(crate) last_silence_ms: u64,
     /// When this server last stepped down because a quorum did not answer.
@@ -142,6 +144,12 @@ impl Local {
     /// When `server` has to answer this server's notifications; `None` if it has.
     pub(crate) fn answer_due_ms(&self, server: ServerId) -> Option<u64> {
         Some(self.links.asked_ms(server)? + self.failure_detector.answer_timeout_ms(server))
+    }
+
+    /// For how long this server has had no leader; `None` if it has had none since its start.
+    pub(crate) fn leaderless_ms(&self) -> Option<u64> {
+        debug_assert!(!self.has_leader, "asked for the time without a leader while there is one");
+        self.leaderless_since_ms.map(|since_ms| self.now_ms - since_ms)
     }
 
     /// Notes that this server followed `leader`, which failed before it had an epoch.

@@ -8,6 +8,7 @@ use alloc::collections::BTreeMap;
 use bytes::Bytes;
 use quorate_types::{Epoch, Frame, LogPosition, Member, ServerId, Zxid};
 
+use crate::decision::Decision;
 use crate::message::{ConnectionId, Digest, Message, Notification};
 
 /// A server's promise to follow no leader of an epoch below `epoch`, and in `epoch` only `leader`. A promise is durable
@@ -78,6 +79,8 @@ pub enum Output {
     Peer(PeerOutput),
 
     // ---- For the runtime -------------------------------------------------------------------------------------------
+    /// For operators and tests. Needs no action.
+    Decision(Decision),
     /// This server must stop until an operator has resolved the reason. No output follows.
     Halt(Halt),
 }

@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use quorate_types::{Epoch, FrameKind, Member, ServerId, TimelineId, Zxid};
 
+use crate::decision::HandoverCause;
 use crate::leading::reconfig::NotReconfigured;
 use crate::leading::transfer::NotTransferred;
 use crate::lineage::remember;
@@ -104,17 +105,21 @@ impl Zab {
     ///
     /// # Errors
     /// [`NotTransferred`]; nothing has changed.
-    pub fn transfer(&mut self, target: Option<ServerId>) -> Result<ServerId, NotTransferred> {
-        self.transfer_to_one(|server| target.is_none_or(|target| server == target))
+    pub fn transfer(&mut self, target: Option<ServerId>, cause: HandoverCause) -> Result<ServerId, NotTransferred> {
+        self.transfer_to_one(|server| target.is_none_or(|target| server == target), cause)
     }
 
     /// Like [`Zab::transfer`], to one of the servers for which `is_wanted` holds.
     ///
     /// # Errors
     /// [`NotTransferred`]; nothing has changed.
-    pub fn transfer_to_one(&mut self, is_wanted: impl Fn(ServerId) -> bool) -> Result<ServerId, NotTransferred> {
+    pub fn transfer_to_one(
+        &mut self,
+        is_wanted: impl Fn(ServerId) -> bool,
+        cause: HandoverCause,
+    ) -> Result<ServerId, NotTransferred> {
         match &mut self.state {
-            State::Leading(leader) => leader.transfer(is_wanted, &self.local),
+            State::Leading(leader) => leader.transfer(is_wanted, cause, &self.local),
             State::Looking(_) | State::Following(_) | State::Halted => Err(NotTransferred::NotLeading),
         }
     }

@@ -25,6 +25,12 @@ impl Zab {
         }
     }
 
+    /// Whether this connection with a learner, or with the leader, is still open.
+    #[must_use]
+    pub fn is_connected(&self, connection: ConnectionId) -> bool {
+        self.local.links.is_open(connection)
+    }
+
     /// The server that this server follows or is about to follow. This server, if it leads or tries to.
     #[must_use]
     pub fn leader(&self) -> Option<ServerId> {

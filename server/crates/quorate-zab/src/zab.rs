@@ -7,6 +7,7 @@ use quorate_types::{LogPosition, Role, ServerId, Zxid};
 
 use crate::ahead_of_disk::AheadOfDisk;
 use crate::config::Config;
+use crate::decision::{Decision, LeaveCause, StepDownCause};
 use crate::disk_queue::DiskQueue;
 use crate::election::Election;
 use crate::failure_detector::FailureDetector;
@@ -78,9 +79,14 @@ pub(crate) enum State {
 }
 
 /// A change to another role.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Transition {
-    Look,
+    /// Look for the first leader of this process.
+    Start,
+    /// Leave the leader, and look for one.
+    Leave(LeaveCause),
+    /// Stop leading, and look for a leader.
+    StepDown(StepDownCause),
     Lead,
     /// Lead only until this other server has copied the log: see `leading/log_recovery`.
     ServeLog(ServerId),
@@ -120,6 +126,7 @@ impl Zab {
             next_vote_burst_ms: 0,
             has_leader: false,
             lost_leader_ms: None,
+            leaderless_since_ms: None,
             last_silence_ms: 0,
             failed_as_leader_ms: None,
             abstains_until_ms: 0,
@@ -147,7 +154,7 @@ impl Zab {
         self.local.started_ms = now_ms;
         self.local.deliver(out);
         self.local.update_provenance();
-        self.apply_transition(Some(Transition::Look), out);
+        self.apply_transition(Some(Transition::Start), out);
     }
 
     /// Handles one input, and appends the outputs to `out`. Records, commits and reads for other servers are sent by
@@ -251,7 +258,7 @@ impl Zab {
                 State::Following(follower) => follower.on_dial_failed(peer, &self.local),
                 State::Looking(_) | State::Leading(_) | State::Halted => None,
             },
-            Input::Disconnected(connection) => self.on_disconnected(connection),
+            Input::Disconnected(connection) => self.on_disconnected(connection, out),
             Input::Arriving(connection) => {
                 match &mut self.state {
                     State::Following(follower) => follower.on_arriving(connection, &mut self.local, out),
@@ -365,8 +372,12 @@ impl Zab {
         }
         match &mut self.state {
             State::Following(follower) => follower.on_notification(from, &notification),
-            State::Leading(leader) if leader.is_hopeless(&self.local) => Some(Transition::Look),
-            State::Leading(_) if self.local.yields_to(from, &notification) => Some(Transition::Look),
+            State::Leading(leader) if leader.is_hopeless(&self.local) => {
+                Some(Transition::StepDown(leader.quorum_elsewhere(&self.local)))
+            }
+            State::Leading(_) if self.local.yields_to(from, &notification) => {
+                Some(Transition::StepDown(StepDownCause::OtherLeader { leader: from }))
+            }
             _ => None,
         }
     }
@@ -383,13 +394,17 @@ impl Zab {
         }
         self.local.overrule_recoveries_if_serving();
         let transition = self.on_notification(from, self.local.without_influence(notification), out);
-        let must_step_back = match self.state {
-            State::Leading(_) => self.local.defers_to().is_some() || self.local.awaits_overruling(),
+        let for_recovery = match self.state {
+            State::Leading(_) if self.local.defers_to().is_some() || self.local.awaits_overruling() => {
+                Some(Transition::StepDown(StepDownCause::ForcedRecovery))
+            }
             // A server that defers may go on joining a leader that has a quorum without it.
-            State::Following(_) => self.local.has_leader && self.local.defers_to().is_some(),
-            State::Looking(_) | State::Halted => false,
+            State::Following(_) if self.local.has_leader && self.local.defers_to().is_some() => {
+                Some(Transition::Leave(LeaveCause::MemberRecovered))
+            }
+            State::Looking(_) | State::Following(_) | State::Leading(_) | State::Halted => None,
         };
-        transition.or(must_step_back.then_some(Transition::Look))
+        transition.or(for_recovery)
     }
 
     /// Foreign servers get no records, so they hear of a new provenance only by a notification.
@@ -413,14 +428,14 @@ impl Zab {
         }
     }
 
-    fn on_disconnected(&mut self, connection: ConnectionId) -> Option<Transition> {
+    fn on_disconnected(&mut self, connection: ConnectionId, out: &mut Vec<Output>) -> Option<Transition> {
         if !self.local.links.remove_connection(connection) {
             return None;
         }
         match &mut self.state {
             State::Following(follower) => follower.on_disconnected(connection),
             State::Leading(leader) => {
-                leader.on_disconnected(connection);
+                leader.on_disconnected(connection, &mut self.local, out);
                 None
             }
             State::Looking(_) | State::Halted => None,
@@ -483,9 +498,10 @@ impl Zab {
     fn apply_transition(&mut self, transition: Option<Transition>, out: &mut Vec<Output>) {
         let mut next = transition.map(|transition| self.refine_halt(transition));
         while let Some(transition) = next {
-            self.leave_role(out);
+            self.report_cause(&transition, out);
+            self.leave_role(&transition, out);
             next = match transition {
-                Transition::Look => self.look(out),
+                Transition::Start | Transition::Leave(_) | Transition::StepDown(_) => self.look(out),
                 Transition::Lead => self.lead(None, out),
                 Transition::ServeLog(log_target) => self.lead(Some(log_target), out),
                 Transition::Follow(leader) => self.follow(leader, out),
@@ -510,14 +526,28 @@ impl Zab {
         }
     }
 
-    fn leave_role(&mut self, out: &mut Vec<Output>) {
+    fn report_cause(&self, transition: &Transition, out: &mut Vec<Output>) {
+        let decision = match (transition, &self.state) {
+            (Transition::Leave(cause), State::Following(follower)) => follower.left_leader(*cause, &self.local),
+            (Transition::Leave(cause), _) => return debug_assert!(false, "{cause:?} on a server that does not follow"),
+            (Transition::StepDown(cause), state) => {
+                debug_assert!(!matches!(state, State::Following(_)), "{cause:?} on a server that follows");
+                Decision::SteppedDown { was_established: self.local.has_leader, cause: cause.clone() }
+            }
+            // A handover is reported where it is sent or received.
+            _ => return,
+        };
+        out.push(Output::Decision(decision));
+    }
+
+    fn leave_role(&mut self, transition: &Transition, out: &mut Vec<Output>) {
         self.local.last_silence_ms = self.silence_ms();
         match core::mem::replace(&mut self.state, State::Halted) {
             State::Following(follower) => {
                 if follower.leader_has_no_epoch() {
                     self.local.record_failure(follower.leader());
                 }
-                follower.record_attempt(&mut self.local);
+                follower.record_attempt(transition, &mut self.local);
                 follower.close_connection(&mut self.local, out);
             }
             State::Leading(leader) => leader.close_connections(&mut self.local, out),
@@ -535,6 +565,7 @@ impl Zab {
             self.local.lost_leader_ms = Some(self.local.now_ms);
         }
         if core::mem::take(&mut self.local.has_leader) {
+            self.local.leaderless_since_ms = Some(self.local.now_ms);
             out.push(Output::Looking);
         }
     }
@@ -548,7 +579,7 @@ impl Zab {
 
     fn lead(&mut self, log_target: Option<ServerId>, out: &mut Vec<Output>) -> Option<Transition> {
         if !self.local.may_lead() {
-            return Some(Transition::Look);
+            return Some(Transition::StepDown(StepDownCause::NoVoter));
         }
         let (leader, transition) = Leader::new(log_target, &mut self.local, out);
         self.state = State::Leading(leader);

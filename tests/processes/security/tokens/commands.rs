@@ -13,7 +13,9 @@ fn state_of_the_ensemble_needs_only_cluster_read() {
     let server = files.start_server();
     User::new(&files, &server, "--subject olga --scope cluster:admin").run("quorate tenant create shop");
     let reader = User::new(&files, &server, "--subject rita --scope cluster:read");
-    for command in ["status", "top", "members", "config", "config -c", "version", "tenant list", "tenant show shop"] {
+    for command in
+        ["status", "events", "top", "members", "config", "config -c", "version", "tenant list", "tenant show shop"]
+    {
         assert!(!reader.run(&format!("quorate {command}")).is_empty(), "{command}");
     }
 }

@@ -156,6 +156,7 @@ fn rows(path: &str) -> Vec<Row> {
         ("ClusterService/Restore", CLUSTER_ADMIN, vec![]),
         ("MonitorService/ListServers", CLUSTER_READ, vec![]),
         ("MonitorService/GetLoad", CLUSTER_READ, vec![]),
+        ("MonitorService/ListEvents", CLUSTER_READ, vec![]),
         ("TakeoverService/GetTakeover", CLUSTER_READ, vec![]),
         ("TakeoverService/TakeOver", CLUSTER_ADMIN, vec![]),
         ("TakeoverService/ReturnToZooKeeper", CLUSTER_ADMIN, vec![]),

@@ -62,6 +62,7 @@ const ROWS: &[(&str, Access, &str, &str)] = &[
     ("GET /v1/whoami", Access::Token, "/v1/whoami", ""),
     ("GET /v1/cluster", CLUSTER_READ, "/v1/cluster", ""),
     ("GET /v1/cluster/servers", CLUSTER_READ, "/v1/cluster/servers", ""),
+    ("GET /v1/cluster/events", CLUSTER_READ, "/v1/cluster/events", ""),
     ("GET /v1/cluster/load", CLUSTER_READ, "/v1/cluster/load", ""),
     ("GET /v1/cluster/members", CLUSTER_READ, "/v1/cluster/members", ""),
     ("PUT /v1/cluster/members", CLUSTER_ADMIN, "/v1/cluster/members", r#"{"members":[]}"#),

@@ -130,6 +130,7 @@ public final class Program {
     equal(cluster.changeMembers(new MembersChange().add(members), null).getMembers().size(), 3);
     equal(cluster.getServers(60_000).getServers().size(), 3);
     equal(cluster.getLoad(1).getClients().size(), 1);
+    equal(cluster.getClusterEvents(null, null, null).getSources().size(), 3);
     var backup = cluster.getSnapshot(null, null);
     backup.deleteOnExit();
     cluster.restoreSnapshot(backup, null, null, null);

@@ -93,6 +93,7 @@ def ensemble(client: q.ApiClient) -> None:
     assert len(cluster.change_members(q.MembersChange(add=members)).members) == 3
     assert len(cluster.get_servers(history_ms=60_000).servers) == 3
     assert len(cluster.get_load(limit=1).clients) == 1
+    assert "became_leader" in [event.cause for event in cluster.get_cluster_events(within_ms=600_000).events]
     cluster.restore_snapshot(cluster.get_snapshot())
     successor = cluster.get_cluster().leader_id % 3 + 1
     assert cluster.transfer_leadership(q.LeaderWish(server_id=successor)).leader_id == successor

@@ -1,8 +1,9 @@
 //! Converts the requests of operators about sessions, and the list of sessions.
 
 use quorate_proto::v1;
+use quorate_runtime::monitor::wire_client;
 use quorate_types::limits::SESSIONS_PAGE_MAX;
-use quorate_types::{LeaderOp, ListedSession, Op, Reply, SessionClient, SessionId, SessionPage, SessionQuery};
+use quorate_types::{LeaderOp, ListedSession, Op, Reply, SessionId, SessionPage, SessionQuery};
 
 use super::reply::ReplyContext;
 use super::{ParsedRequest, Refusal};
@@ -58,13 +59,6 @@ fn session(session: ListedSession) -> v1::ListedSession {
         ephemeral_count,
         ephemerals,
     } = session;
-    let wire_client = |SessionClient { server, api, address, caller, is_disconnected }| v1::SessionClient {
-        disconnected: is_disconnected,
-        server_id: server.0.into(),
-        api,
-        address,
-        caller,
-    };
     v1::ListedSession {
         session_id: id.0,
         timeout_ms,

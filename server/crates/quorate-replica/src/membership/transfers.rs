@@ -6,7 +6,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use quorate_types::{Code, Error, Member, MemberRole, OutboxId, Reply, Response, ServerId, Tag, Zxid};
-use quorate_zab::NotTransferred;
+use quorate_zab::{HandoverCause, NotTransferred};
 
 use crate::context::Context;
 use crate::limits;
@@ -101,7 +101,7 @@ fn try_transfer(target: Option<ServerId>, cx: &mut Context) -> Option<Response> 
     if let Some(Err(error)) = target.map(|target| check_target(target, cx)) {
         return Some(Err(error));
     }
-    match cx.agreement.zab.transfer(target) {
+    match cx.agreement.zab.transfer(target, HandoverCause::Requested) {
         Ok(_) => None,
         Err(NotTransferred::NotLeading | NotTransferred::Later) => Some(Err(cx.undecided())),
         Err(NotTransferred::NoTarget) => {

@@ -2,22 +2,25 @@
 //! which client keeps it alive.
 //!
 //! Only the server that a client is connected to knows the client. Learners report their clients to the leader when
-//! they change, and to each new leader. Nothing but the list of sessions depends on the directory.
+//! they change, and to each new leader. Only the list of sessions, and the reports of their ends, depend on the
+//! directory.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use quorate_tree::acl::masked_identity;
 use quorate_tree::{GradualMap, Session, Tree};
 use quorate_types::limits::{LISTED_EPHEMERALS_MAX, PAGE_BYTES_MAX, SESSIONS_PAGE_MAX};
 use quorate_types::{
-    Caller, Features, ListedSession, Origin, SessionClient, SessionId, SessionPage, SessionQuery, TenantId,
+    Caller, ClientStream, Features, ListedSession, Origin, SessionClient, SessionId, SessionPage, SessionQuery,
+    TenantId,
 };
+use quorate_zab::ConnectionId;
 
 use super::table::SessionTable;
 use crate::context::Context;
+use crate::decision::{EndCause, proven_identity};
 use crate::messages::ToLeader;
 
 /// Maximum number of clients that a learner reports in one tick: about 100 KiB.
@@ -37,8 +40,32 @@ struct KnownClient {
     client: SessionClient,
     /// When the client last kept the session alive, on this server's monotonic clock. May be before its start.
     seen_ms: i64,
-    /// What `client` was made from; `None` for a client of another server.
-    source: Option<(Arc<Origin>, Arc<Caller>)>,
+    source: Source,
+}
+
+/// What a [`SessionClient`] was made from.
+#[derive(Debug)]
+enum Source {
+    /// A request to this server.
+    Request(Arc<Origin>, Arc<Caller>),
+    /// A report of the learner on this connection.
+    Report(ConnectionId),
+}
+
+impl KnownClient {
+    fn is_local(&self) -> bool {
+        matches!(self.source, Source::Request(..))
+    }
+
+    /// Also finds out whether a local client has a stream at all. A ZooKeeper client has one before it is attached.
+    fn stream(&self, id: SessionId, table: &SessionTable) -> ClientStream {
+        match (&self.source, self.client.stream) {
+            (Source::Request(origin, _), ClientStream::Open) if origin.api != "zookeeper" && !table.is_attached(id) => {
+                ClientStream::Absent
+            }
+            (_, stream) => stream,
+        }
+    }
 }
 
 #[derive(Debug)]
@@ -86,23 +113,22 @@ impl Directory {
     pub(super) fn on_request(&mut self, id: SessionId, origin: &Arc<Origin>, caller: &Arc<Caller>, cx: &Context) {
         let seen_ms = cx.now_ms().cast_signed();
         if let Some(known) = self.clients.get_mut(&id)
-            && let Some((known_origin, known_caller)) = &known.source
+            && let Source::Request(known_origin, known_caller) = &known.source
             && (known_origin.api, known_origin.address) == (origin.api, origin.address)
             && known_caller == caller
-            && !known.client.is_disconnected
+            && known.client.stream != ClientStream::Closed
         {
             known.seen_ms = seen_ms;
             return;
         }
-        let proven = caller.identities.iter().find(|identity| identity.scheme != "ip");
         let client = SessionClient {
             server: cx.config.server,
             api: origin.api.into(),
             address: origin.address.as_ref().map(ToString::to_string).unwrap_or_default(),
-            caller: proven.map(masked_identity).unwrap_or_default(),
-            is_disconnected: false,
+            caller: proven_identity(caller),
+            stream: ClientStream::Open,
         };
-        let source = Some((Arc::clone(origin), Arc::clone(caller)));
+        let source = Source::Request(Arc::clone(origin), Arc::clone(caller));
         self.clients.insert(id, KnownClient { client, seen_ms, source });
         if cx.agreement.is_following() {
             self.unreported.insert(id);
@@ -111,25 +137,30 @@ impl Directory {
 
     /// Notes that the last connection or stream of a session at this server has ended.
     pub(super) fn on_disconnected(&mut self, id: SessionId, cx: &Context) {
-        let Some(known) = self.clients.get_mut(&id).filter(|known| known.source.is_some()) else { return };
-        known.client.is_disconnected = true;
+        let Some(known) = self.clients.get_mut(&id).filter(|known| known.is_local()) else { return };
+        known.client.stream = ClientStream::Closed;
         if cx.agreement.is_following() {
             self.unreported.insert(id);
         }
     }
 
     pub(super) fn begin_to_follow(&mut self) {
-        self.unreported = self.clients.iter().filter(|(_, known)| known.source.is_some()).map(|(id, _)| *id).collect();
+        self.unreported = self.clients.iter().filter(|(_, known)| known.is_local()).map(|(id, _)| *id).collect();
     }
 
     /// On a learner: reports new clients to the leader.
-    pub(super) fn report(&mut self, cx: &mut Context) {
+    pub(super) fn report(&mut self, table: &SessionTable, cx: &mut Context) {
         if self.unreported.is_empty() || !follows_leader_with_lists(cx) {
             return;
         }
+        let knows_absent = cx.agreement.zab.features_of(cx.agreement.leader()).contains(Features::EVENTS);
         let report = |session| {
-            let KnownClient { client, seen_ms, .. } = self.clients.get(&session)?;
-            Some(ClientReport { session, idle_ms: cx.now_ms().saturating_sub_signed(*seen_ms), client: client.clone() })
+            let known = self.clients.get(&session)?;
+            let mut client = known.client.clone();
+            if knows_absent {
+                client.stream = known.stream(session, table);
+            }
+            Some(ClientReport { session, idle_ms: cx.now_ms().saturating_sub_signed(known.seen_ms), client })
         };
         let sessions = core::iter::from_fn(|| self.unreported.pop_first()).take(REPORTED_MAX);
         let reports = sessions.filter_map(report).collect();
@@ -137,15 +168,37 @@ impl Directory {
     }
 
     /// On a leader: notes the clients of a learner.
-    pub(super) fn on_reports(&mut self, reports: Vec<ClientReport>, cx: &Context) {
+    pub(super) fn on_reports(&mut self, connection: ConnectionId, reports: Vec<ClientReport>, cx: &Context) {
         for ClientReport { session, idle_ms, client } in reports {
             let seen_ms = cx.now_ms().cast_signed().saturating_sub_unsigned(idle_ms);
             // The reports of one server arrive in order, but their delays make `seen_ms` inexact.
             let known = self.clients.get(&session);
             let is_later = known.is_none_or(|known| known.client.server == client.server || known.seen_ms <= seen_ms);
             if is_later && cx.pending.is_session_open(&cx.tree, session) {
-                self.clients.insert(session, KnownClient { client, seen_ms, source: None });
+                self.clients.insert(session, KnownClient { client, seen_ms, source: Source::Report(connection) });
             }
+        }
+    }
+
+    pub(super) fn client(&self, id: SessionId) -> Option<SessionClient> {
+        let mut client = self.clients.get(&id)?.client.clone();
+        if client.stream == ClientStream::Absent {
+            client.stream = ClientStream::Open;
+        }
+        Some(client)
+    }
+
+    /// On a leader: what is known about the client of a session that expires now.
+    pub(super) fn expiry_cause(&self, id: SessionId, table: &SessionTable, cx: &Context) -> EndCause {
+        let Some(known) = self.clients.get(&id) else { return EndCause::ExpiredUnheard };
+        // A learner reports all its clients again on each new connection.
+        if matches!(known.source, Source::Report(connection) if !cx.agreement.zab.is_connected(connection)) {
+            return EndCause::ExpiredServerLost;
+        }
+        match known.stream(id, table) {
+            ClientStream::Open => EndCause::ExpiredSilent,
+            ClientStream::Closed => EndCause::ExpiredDisconnected,
+            ClientStream::Absent => EndCause::ExpiredUnrenewed,
         }
     }
 
@@ -199,7 +252,7 @@ impl Directory {
             age_ms: u64::try_from(cx.now.wall_ms.saturating_sub(since_ms)).unwrap_or(0),
             is_age_exact: opened_ms.is_some(),
             tenant: None,
-            client: self.clients.get(&id).map(|known| known.client.clone()),
+            client: self.client(id),
             ephemeral_count: session.ephemerals,
             ephemerals,
         }

@@ -9,6 +9,7 @@ use quorate_types::{Now, OutboxId, Reply, Request, Tag, TenantName};
 use super::peering;
 use crate::audit::RequestTracker;
 use crate::disk::Disk;
+use crate::events::observation::LinkObserver;
 use crate::handles::Handles;
 use crate::inbox::PeerItem;
 use crate::scheduler::{Cost, Host};
@@ -18,12 +19,18 @@ pub(super) struct Surroundings {
     pub(super) disk: Disk,
     /// `None` without an audit log.
     pub(super) audit: Option<RequestTracker>,
+    pub(super) links: LinkObserver,
 }
 
 impl Host for Surroundings {
     type PeerItem = PeerItem;
 
     fn step_peer(&mut self, item: PeerItem, replica: &mut Replica, now: Now) {
+        if let PeerItem::Input(input) = &item
+            && let Some(observation) = self.links.on_input(input, now.monotonic_ms)
+        {
+            self.handles.events.observe(&observation, now);
+        }
         peering::step(item, replica, &self.disk, now);
     }
 

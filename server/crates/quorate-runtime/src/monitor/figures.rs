@@ -137,6 +137,7 @@ pub(super) fn of(handles: &Handles, history_ms: u64) -> v1::ServerFigures {
         unlisted_voter_ids: ids(&metrics.drift.unlisted_voters()),
         token_issuers: handles.monitor.tokens.issuers(uptime_ms),
         expiring_tokens: handles.monitor.tokens.expiring(),
+        last_election: handles.events.last_election(handles.clock.now()),
     }
 }
 

@@ -227,7 +227,8 @@ fn log_recovery(recovered: &Recovered<RealDisk>, started: Instant) {
         server = %found.meta.server_id,
         snapshot = %found.snapshot.as_ref().map_or(Zxid::ZERO, |(info, ..)| info.position.zxid),
         last = %found.last.zxid,
-        clean = found.clean,
+        // An empty log has no mark of a shutdown, and nothing to repair.
+        clean = found.clean || found.last.zxid == Zxid::ZERO,
         took_ms = started.elapsed().as_millis() as u64,
         "data directory recovered"
     );

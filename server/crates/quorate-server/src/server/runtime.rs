@@ -10,9 +10,11 @@ use quorate_runtime::audit::AuditLog;
 use quorate_runtime::clock::Clock;
 use quorate_runtime::disk::Disk;
 use quorate_runtime::durable::Recovered;
+use quorate_runtime::events::observation::Observation;
 use quorate_runtime::handles::{Handles, Options};
 use quorate_runtime::telemetry::metrics::Metrics;
 use quorate_storage::{Meta, RealDisk, SnapshotDir};
+use quorate_types::Zxid;
 
 use super::disk_limits::DiskLimits;
 use super::tasks::Tasks;
@@ -32,6 +34,7 @@ pub(super) fn start(config: &Config, tasks: &Tasks) -> Result<Running, StartErro
     let boot_id = getrandom::u64().map_err(StartError::Random)?;
     let (Recovered { recovery, log, snapshots, found }, disk_limits) = data::recover(config, boot_id)?;
     let handles = create_handles(config, &found.meta, boot_id, clock)?;
+    handles.events.observe(&kind_of_start(config, &found), clock.now());
     let mut replica = recovery.finish(clock.now());
     apply_settings(config, &mut replica, clock)?;
     handles.published.set_recovered(&replica);
@@ -39,6 +42,18 @@ pub(super) fn start(config: &Config, tasks: &Tasks) -> Result<Running, StartErro
     let disk = Disk::start(log, snapshots, &handles.inbox, &handles.metrics).map_err(StartError::Thread)?;
     tasks.spawn_until_stop(handles.metrics.volume.clone().keep_fresh(config.data_dir.clone()));
     Ok(Running { handles, replica, disk, snapshots: dir, disk_limits })
+}
+
+fn kind_of_start(config: &Config, found: &quorate_storage::Recovered) -> Observation {
+    if config.repairs > 0 {
+        Observation::StartedAfterRepair
+    } else if found.last.zxid == Zxid::ZERO {
+        Observation::StartedEmpty
+    } else if found.clean {
+        Observation::StartedAfterShutdown
+    } else {
+        Observation::StartedAfterCrash
+    }
 }
 
 pub(super) fn start_api_threads(config: &Config, handles: &Handles, tasks: &Tasks) -> Result<ApiThreads, StartError> {

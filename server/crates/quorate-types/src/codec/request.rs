@@ -60,7 +60,7 @@ pub fn put_request(out: &mut Vec<u8>, request: &Request<impl Encode>) {
     match &request.session {
         None => out.put_u8(0),
         Some((id, secret)) => {
-            out.put_u8(1);
+            out.put_u8(1 + u8::from(request.is_by_operator));
             out.put_u64_le(id.0);
             out.put_slice(&secret.0);
         }
@@ -83,9 +83,10 @@ pub fn put_request(out: &mut Vec<u8>, request: &Request<impl Encode>) {
 /// Reads a request that [`put_request`] has written. The fields that are not sent have their defaults.
 pub fn read_request(reader: &mut Reader) -> Result<Request<Forwarded>, DecodeError> {
     let caller = read_caller(reader)?;
-    let session = match reader.u8()? {
+    let session_kind = reader.u8()?;
+    let session = match session_kind {
         0 => None,
-        1 => Some((SessionId(reader.u64()?), read_secret(reader)?)),
+        1 | 2 => Some((SessionId(reader.u64()?), read_secret(reader)?)),
         _ => return Err(DecodeError::Invalid("session of a request")),
     };
     let id_kind = reader.u8()?;
@@ -101,6 +102,7 @@ pub fn read_request(reader: &mut Reader) -> Result<Request<Forwarded>, DecodeErr
         op: read_op(reader)?,
         caller: Arc::new(caller),
         session,
+        is_by_operator: session_kind == 2,
         min_zxid: Zxid::ZERO,
         timeline: TimelineClaim::AssumedCurrent,
         consistency: Consistency::default(),

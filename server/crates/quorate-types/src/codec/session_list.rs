@@ -5,7 +5,7 @@ use bytes::BufMut;
 
 use crate::codec::members::decode_server_id;
 use crate::codec::{DecodeError, Reader, put_option_u64, put_text};
-use crate::{ListedSession, SessionClient, SessionId, SessionPage, SessionQuery, TenantName};
+use crate::{ClientStream, ListedSession, SessionClient, SessionId, SessionPage, SessionQuery, TenantName};
 
 /// Minimum length of a listed session: its id, its timeout and its age.
 const SESSION_BYTES_MIN: usize = 8 + 4 + 8;
@@ -74,16 +74,25 @@ fn read_session(reader: &mut Reader) -> Result<ListedSession, DecodeError> {
 }
 
 pub fn put_client(out: &mut Vec<u8>, client: &SessionClient) {
-    let SessionClient { server, api, address, caller, is_disconnected } = client;
+    let SessionClient { server, api, address, caller, stream } = client;
     out.put_u8(server.0);
-    out.put_u8(u8::from(*is_disconnected));
+    out.put_u8(match stream {
+        ClientStream::Open => 0,
+        ClientStream::Closed => 1,
+        ClientStream::Absent => 2,
+    });
     [api, address, caller].into_iter().for_each(|text| put_text(out, text));
 }
 
 pub fn read_client(reader: &mut Reader) -> Result<SessionClient, DecodeError> {
     let server = decode_server_id(reader.u8()?)?;
-    let is_disconnected = reader.u8()? != 0;
-    Ok(SessionClient { server, is_disconnected, api: reader.text()?, address: reader.text()?, caller: reader.text()? })
+    let stream = match reader.u8()? {
+        0 => ClientStream::Open,
+        1 => ClientStream::Closed,
+        2 => ClientStream::Absent,
+        _ => return Err(DecodeError::Invalid("stream of a client")),
+    };
+    Ok(SessionClient { server, stream, api: reader.text()?, address: reader.text()?, caller: reader.text()? })
 }
 
 #[cfg(test)]
@@ -105,7 +114,7 @@ mod tests {
             age_ms: 60_000,
             is_age_exact: true,
             tenant: Some(TenantName::new("shop").unwrap()),
-            client: Some(SessionClient { server: ServerId(2), api, address, caller, is_disconnected: true }),
+            client: Some(SessionClient { server: ServerId(2), api, address, caller, stream: ClientStream::Closed }),
             ephemeral_count: 3,
             ephemerals: vec!["/a".into(), "/b".into()],
         };

@@ -1,9 +1,10 @@
 //! Phase 3 of a learner: log the leader's records, acknowledge durable records, and deliver committed records.
 
 use alloc::vec::Vec;
-use quorate_types::{Frame, JoinFailure, LogPosition, Zxid};
+use quorate_types::{Frame, LogPosition, Zxid};
 
 use super::{Follower, Stage};
+use crate::decision::LeaveCause;
 use crate::local::Local;
 use crate::message::{Digest, Message};
 use crate::output::{Halt, Output};
@@ -19,14 +20,14 @@ impl Follower {
         out: &mut Vec<Output>,
     ) -> Option<Transition> {
         if !self.has_completed_plan() || prev.zxid != local.history.last() {
-            return Some(self.fail(JoinFailure::Unexpected));
+            return Some(Transition::Leave(LeaveCause::UnexpectedMessage));
         }
         if prev != local.history.last_position() {
             return Some(Transition::Halt(Halt::Diverged { common: prev.zxid }));
         }
         for frame in frames {
             if self.epoch.is_some_and(|epoch| frame.zxid().epoch() > epoch) || !local.append(frame, out) {
-                return Some(self.fail(JoinFailure::BadRecord { after: local.history.last() }));
+                return Some(Transition::Leave(LeaveCause::BadRecord { after: local.history.last() }));
             }
         }
         None

@@ -1,9 +1,10 @@
 //! Phase 1 of a learner: accept the leader's epoch, and report the end of the log.
 
 use alloc::vec::Vec;
-use quorate_types::{Epoch, JoinFailure};
+use quorate_types::Epoch;
 
 use super::{Follower, Stage};
+use crate::decision::LeaveCause;
 use crate::local::Local;
 use crate::message::{Message, VotingStatus};
 use crate::output::{Output, Promise};
@@ -19,7 +20,7 @@ impl Follower {
         out: &mut Vec<Output>,
     ) -> Option<Transition> {
         if self.stage == Stage::Dialing || self.epoch.is_some_and(|current| epoch <= current) {
-            return Some(self.fail(JoinFailure::Unexpected));
+            return Some(Transition::Leave(LeaveCause::UnexpectedMessage));
         }
         if epoch < local.promise.epoch {
             // This server has already promised a later epoch, so it cannot follow in this earlier one.

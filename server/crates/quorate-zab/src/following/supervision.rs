@@ -4,9 +4,10 @@
 //! and the learner tells the leader unasked that they arrive.
 
 use alloc::vec::Vec;
-use quorate_types::{JoinFailure, Role, ServerId};
+use quorate_types::{Role, ServerId};
 
 use super::{Follower, Stage};
+use crate::decision::LeaveCause;
 use crate::local::Local;
 use crate::message::{ConnectionId, Message, Notification};
 use crate::output::{Output, PeerOutput};
@@ -48,16 +49,21 @@ impl Follower {
             return None;
         }
         let has_led = core::mem::replace(&mut self.has_led, notification.role == Role::Leading);
-        (has_led && notification.role == Role::Looking).then_some(Transition::Look)
+        (has_led && notification.role == Role::Looking).then_some(Transition::Leave(LeaveCause::LeaderSteppedDown))
     }
 
     pub(crate) fn tick(&mut self, local: &mut Local, out: &mut Vec<Output>) -> Option<Transition> {
-        if local.failure_detector.has_passed(self.deadline_ms(local)) {
-            match self.expects_pings() {
-                true => local.links.set_given_up(self.leader, self.heartbeat.at_ms),
-                false => local.failure_detector.record_failed_attempt(),
-            }
-            return Some(self.fail(JoinFailure::TimedOut));
+        let deadline_ms = self.deadline_ms(local);
+        if local.failure_detector.has_passed(deadline_ms) {
+            let timeout_ms = deadline_ms - self.heartbeat.at_ms;
+            let cause = if self.expects_pings() {
+                local.links.set_given_up(self.leader, self.heartbeat.at_ms);
+                LeaveCause::LeaderSilent { silence_ms: self.silence_ms(local), timeout_ms }
+            } else {
+                local.failure_detector.record_failed_attempt();
+                LeaveCause::NoEpoch { timeout_ms }
+            };
+            return Some(Transition::Leave(cause));
         }
         if self.redial_at_ms.take_if(|at_ms| local.now_ms >= *at_ms).is_some() {
             out.push(Output::Peer(PeerOutput::Dial { to: self.leader }));

@@ -5,9 +5,10 @@
 //! history contains: they may have been committed because the learner had acknowledged them.
 
 use alloc::vec::Vec;
-use quorate_types::{JoinFailure, LogPosition, Zxid};
+use quorate_types::{LogPosition, Zxid};
 
 use super::{Follower, Stage};
+use crate::decision::{Decision, LeaveCause};
 use crate::input::SnapshotBase;
 use crate::local::Local;
 use crate::message::{Plan, VotingStatus};
@@ -25,7 +26,7 @@ impl Follower {
         out: &mut Vec<Output>,
     ) -> Option<Transition> {
         if self.stage != Stage::Promised {
-            return Some(self.fail(JoinFailure::Unexpected));
+            return Some(Transition::Leave(LeaveCause::UnexpectedMessage));
         }
         let (delivered, end) = (local.history.delivered(), local.history.last_position());
         if base.zxid < delivered {
@@ -38,19 +39,22 @@ impl Follower {
         match plan {
             Plan::Diff | Plan::Trunc => {
                 if plan == Plan::Diff && base.zxid != end.zxid || base.zxid > end.zxid {
-                    return Some(self.fail(JoinFailure::Unexpected));
+                    return Some(Transition::Leave(LeaveCause::UnexpectedMessage));
                 }
                 if local.history.chain_at(base.zxid) != Some(base.chain) {
                     return Some(Transition::Halt(Halt::Diverged { common: base.zxid }));
                 }
                 if base.zxid < end.zxid {
                     local.truncate(base.zxid, out);
+                    let truncated = Decision::Truncated { leader: self.leader, after: base.zxid, last: end.zxid };
+                    out.push(Output::Decision(truncated));
                 }
                 self.stage = Stage::Synchronizing;
                 self.send_ack(local, out);
             }
             Plan::Snap => {
-                let (Some(connection), from) = (self.connection, self.leader) else { return Some(Transition::Look) };
+                let connection = self.connection.expect("the plan has arrived on it");
+                let from = self.leader;
                 self.stage = Stage::Receiving { base };
                 if self.requested_snapshot.replace(base) != Some(base) {
                     out.push(Output::Peer(PeerOutput::ReceiveSnapshot { connection, from, base }));
@@ -79,9 +83,13 @@ impl Follower {
     ) -> Option<Transition> {
         let epoch = self.epoch?;
         if self.stage != Stage::Synchronizing || local.durable < Zxid::new(epoch, 0) {
-            return Some(self.fail(JoinFailure::Unexpected));
+            return Some(Transition::Leave(LeaveCause::UnexpectedMessage));
         }
         self.stage = Stage::Broadcast;
+        if !local.has_leader {
+            let joined = Decision::JoinedLeader { leader: self.leader, epoch, leaderless_ms: local.leaderless_ms() };
+            out.push(Output::Decision(joined));
+        }
         local.has_leader = true;
         local.failure_detector.record_success();
         local.join_attempts.on_progress();

@@ -6,6 +6,7 @@ use quorate_types::{Frame, FrameKind, LogPosition, Zxid};
 
 use super::learner::Stage as LearnerStage;
 use super::{Leader, Stage};
+use crate::decision::{Decision, DropCause};
 use crate::local::Local;
 use crate::message::{ConnectionId, Message, VotingStatus};
 use crate::output::Output;
@@ -39,7 +40,7 @@ impl Leader {
         let proves_delivery = learner.matched != Zxid::ZERO && durable > learner.matched;
         if !learner.record_ack(durable, local.now_ms) {
             // The learner acknowledges a record that was not sent to it.
-            self.drop_learner(connection, local, out);
+            self.drop_learner(connection, DropCause::InvalidMessage, local, out);
             return;
         }
         learner.voting_status = voting_status;
@@ -71,6 +72,10 @@ impl Leader {
         // behind or short of space.
         if self.stage == Stage::Synchronizing && local.history.delivered() >= marker {
             self.enter_stage(Stage::Broadcast, local);
+            out.push(Output::Decision(match local.has_leader {
+                true => Decision::BeganEpoch { epoch: self.epoch },
+                false => Decision::BecameLeader { epoch: self.epoch, leaderless_ms: local.leaderless_ms() },
+            }));
             local.has_leader = true;
             local.failure_detector.record_success();
             local.join_attempts.on_progress();

@@ -27,6 +27,7 @@ use quorate_types::{Features, Zxid};
 
 use super::learner::Stage as LearnerStage;
 use super::{Leader, Stage};
+use crate::decision::{Decision, HandoverCause, StepDownCause};
 use crate::local::Local;
 use crate::message::{ConnectionId, Message};
 use crate::output::Output;
@@ -60,11 +61,13 @@ impl Leader {
         }
 
         let is_supported = local.links.features(source).is_some_and(|known| known.contains(Features::LOG_RECOVERY));
+        let log_behind = Transition::StepDown(StepDownCause::LogBehind { voter: source });
         if !is_supported {
-            return Some(Transition::Look);
+            return Some(log_behind);
         }
-        let Some(connection) = self.connection_with(source) else { return Some(Transition::Look) };
+        let Some(connection) = self.connection_with(source) else { return Some(log_behind) };
         self.send(connection, local, out, |epoch| Message::Handoff { epoch, target: source });
+        out.push(Output::Decision(Decision::HandedOver { target: source, cause: HandoverCause::LogNeeded }));
         Some(Transition::Follow(source))
     }
 }
@@ -90,7 +93,7 @@ impl Leader {
         // would then destroy records, so we give up.
         let common = local.history.common_prefix(&ack.epochs).unwrap_or(Zxid::ZERO);
         if ack.last.zxid > local.history.last() || common < ack.delivered {
-            return Some(Transition::Look);
+            return Some(Transition::StepDown(StepDownCause::LogCopyEnded { target: learner.server }));
         }
         self.plan(connection, local, out);
         None
@@ -103,7 +106,7 @@ impl Leader {
         let learner = self.learners.get(&self.connection_with(target)?)?;
         let is_streaming = matches!(learner.stage, LearnerStage::Streaming { .. });
         if is_streaming && learner.matched == local.history.last() {
-            return Some(self.hand_off(target, local, out));
+            return Some(self.hand_off(target, HandoverCause::LogCopied, local, out));
         }
         None
     }

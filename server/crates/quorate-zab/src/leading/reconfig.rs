@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 use quorate_types::{FrameKind, Member, Members, ServerId, Zxid};
 
 use super::{Leader, Stage};
+use crate::decision::HandoverCause;
 use crate::local::Local;
 use crate::output::Output;
 use crate::quorum::Configs;
@@ -91,7 +92,7 @@ impl Leader {
         let is_final = local.configs.pending().is_none() && local.commit >= local.history.last_config_zxid();
         if is_final && !local.configs.is_voter(local.me()) && self.can_propose() {
             // If no learner can take over, this server continues to lead, and tries again at the next flush.
-            let _ = self.transfer(|_| true, local);
+            let _ = self.transfer(|_| true, HandoverCause::VoteRemoved, local);
         }
     }
 }

@@ -4,6 +4,7 @@
 //! Disks are compared with each other, not with a limit: if all of them are slow, another leader would be no better.
 
 use super::Leader;
+use crate::decision::HandoverCause;
 use crate::local::Local;
 
 /// A disk whose fsync latency is below this never counts as slow, however much faster the others are.
@@ -32,7 +33,11 @@ impl Leader {
             // The duration of the last sync says nothing new while the disk is idle.
             self.slow_disk.slower_ms += elapsed_ms;
         }
-        if self.slow_disk.slower_ms >= local.config.timing.slow_limit_ms && self.transfer(|_| true, local).is_ok() {
+        if self.slow_disk.slower_ms < local.config.timing.slow_limit_ms {
+            return;
+        }
+        let cause = HandoverCause::SlowDisk { sync_ms: local.fsync_latency.ms(local.now_ms) };
+        if self.transfer(|_| true, cause, local).is_ok() {
             self.slow_disk.slower_ms = 0;
         }
     }

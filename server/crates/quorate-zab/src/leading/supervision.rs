@@ -8,6 +8,7 @@ use quorate_types::{Role, ServerId};
 
 use super::learner::{Learner, Stage as LearnerStage};
 use super::{Leader, Stage};
+use crate::decision::{DropCause, StepDownCause};
 use crate::local::Local;
 use crate::message::{ConnectionId, Message, Notification, VotingStatus};
 use crate::output::Output;
@@ -19,18 +20,22 @@ const EPOCHS_AT_ONCE: u64 = 3;
 
 impl Leader {
     pub(crate) fn tick(&mut self, local: &mut Local, out: &mut Vec<Output>) -> Option<Transition> {
-        let has_failed = self.has_failed(local);
-        if let Some(transition) = self.recover_log_if_behind(has_failed, local, out) {
+        let failure = self.failure(local);
+        if let Some(transition) = self.recover_log_if_behind(failure.is_some(), local, out) {
             return Some(transition);
         }
-        if has_failed {
+        if let Some(cause) = failure {
             self.record_failure(local);
+            return Some(Transition::StepDown(cause));
         }
-        if has_failed || self.is_hopeless(local) || self.gives_way_to_faster_links(local) {
-            return Some(Transition::Look);
+        if self.is_hopeless(local) {
+            return Some(Transition::StepDown(self.quorum_elsewhere(local)));
+        }
+        if self.gives_way_to_faster_links(local) {
+            return Some(Transition::StepDown(StepDownCause::SlowLinks));
         }
         self.drop_lost_learners(local, out);
-        self.expire_transfer(local);
+        self.expire_transfer(local, out);
         self.hand_over_if_slow(local);
         if local.now_ms >= self.next_ping_ms {
             self.next_ping_ms = local.now_ms + local.config.timing.ping_ms;
@@ -96,32 +101,51 @@ impl Leader {
         }
     }
 
-    /// Whether this leader has waited too long for a quorum, and has to step down so that another server can lead.
-    fn has_failed(&self, local: &Local) -> bool {
+    /// Why this leader has waited too long for a quorum, and has to step down so that another server can lead.
+    fn failure(&self, local: &Local) -> Option<StepDownCause> {
         let timing = local.config.timing;
         let is_over = |limit_ms| local.failure_detector.has_passed(self.since_ms + limit_ms);
         let attempt_ms = || local.failure_detector.attempt_timeout_ms(local.configs.voters());
-        match self.stage {
-            Stage::CollectingEpochs => is_over(attempt_ms()),
-            Stage::Promising => local.fsync_latency.busy_ms(local.now_ms) >= timing.hang_limit_ms,
-            Stage::CollectingPromises { .. } if self.log_target.is_some() => !self.is_log_source(),
-            Stage::CollectingPromises { ref ahead, .. } => {
+        let no_quorum = |missing| StepDownCause::NoQuorum { missing, waited_ms: local.now_ms - self.since_ms };
+        match (&self.stage, self.log_target) {
+            (Stage::CollectingEpochs, _) => is_over(attempt_ms())
+                .then(|| no_quorum(other_voters(local, |server| self.intact_learner(server).is_none()))),
+            (Stage::Promising, _) => {
+                let busy_ms = local.fsync_latency.busy_ms(local.now_ms);
+                (busy_ms >= timing.hang_limit_ms).then_some(StepDownCause::DiskHung { busy_ms })
+            }
+            (Stage::CollectingPromises { .. }, Some(target)) => {
+                (!self.is_log_source()).then_some(StepDownCause::LogCopyEnded { target })
+            }
+            (Stage::CollectingPromises { promised, ahead }, None) => {
                 // Voters that answer are waited for: their disks may be slow.
                 let answers = |server| !ahead.contains_key(&server) && self.hears_from(server, local);
                 let is_promising = |learner: &Learner| learner.awaited_epoch.is_some() && answers(learner.server);
                 let is_answered = self.hears_from_quorum(local) && self.learners.values().any(is_promising);
                 is_over(if is_answered { timing.hang_limit_ms } else { attempt_ms() })
+                    .then(|| no_quorum(other_voters(local, |server| !promised.contains(&server))))
             }
-            Stage::Synchronizing => {
+            (Stage::Synchronizing, _) => {
                 let progress_of_voter = |learner: &Learner| {
                     (learner.voting_status == VotingStatus::Voter).then_some(learner.last_progress_ms)
                 };
                 let last_progress_ms =
                     self.learners.values().filter_map(progress_of_voter).chain([self.since_ms]).max().unwrap_or(0);
-                local.now_ms >= last_progress_ms + timing.hang_limit_ms || !self.hears_from_quorum(local)
+                if local.now_ms >= last_progress_ms + timing.hang_limit_ms {
+                    return Some(StepDownCause::SynchronizationStalled { stalled_ms: local.now_ms - last_progress_ms });
+                }
+                self.silent_quorum(local)
             }
-            Stage::Broadcast => !self.hears_from_quorum(local),
+            (Stage::Broadcast, _) => self.silent_quorum(local),
         }
+    }
+
+    fn silent_quorum(&self, local: &Local) -> Option<StepDownCause> {
+        if self.hears_from_quorum(local) {
+            return None;
+        }
+        let unheard = other_voters(local, |server| !self.hears_from(server, local));
+        Some(StepDownCause::QuorumSilent { unheard, silence_ms: self.silence_ms(local) })
     }
 
     fn record_failure(&self, local: &mut Local) {
@@ -162,6 +186,11 @@ impl Leader {
         needs_quorum && !local.configs.is_quorum(|server| self.may_join(server, local))
     }
 
+    pub(crate) fn quorum_elsewhere(&self, local: &Local) -> StepDownCause {
+        debug_assert!(self.is_hopeless(local), "a quorum may still join");
+        StepDownCause::QuorumElsewhere { missing: other_voters(local, |server| !self.may_join(server, local)) }
+    }
+
     /// Whether `server` counts and is connected, or may still connect: it is reachable, and has not chosen another
     /// leader.
     ///
@@ -185,24 +214,36 @@ impl Leader {
     }
 
     fn drop_lost_learners(&mut self, local: &mut Local, out: &mut Vec<Output>) {
-        let timing = local.config.timing;
-        let is_lost = |learner: &Learner| {
-            let is_silent = local.failure_detector.is_suspected(learner.server, learner.heartbeat);
-            let stuck_ms = local.now_ms.saturating_sub(learner.last_progress_ms);
-            let is_stuck = stuck_ms >= timing.hang_limit_ms;
-            match learner.stage {
-                // Waits for this server's own promise.
-                LearnerStage::Discovery if self.stage == Stage::Promising => false,
-                LearnerStage::Discovery => is_stuck || is_silent && stuck_ms >= timing.init_limit_ms,
-                LearnerStage::Promised(_) | LearnerStage::Planning { .. } => is_silent,
-                LearnerStage::Snapshot { .. } => is_silent || is_stuck,
-                LearnerStage::Streaming { .. } => is_silent || learner.has_unacked() && is_stuck,
-            }
-        };
-        let lost = self.learners.iter().filter(|(_, learner)| is_lost(learner)).map(|(connection, _)| *connection);
-        for connection in lost.collect::<Vec<_>>() {
-            self.drop_learner(connection, local, out);
+        let lost =
+            self.learners.iter().filter_map(|(connection, learner)| Some((*connection, self.loss_of(learner, local)?)));
+        for (connection, cause) in lost.collect::<Vec<_>>() {
+            self.drop_learner(connection, cause, local, out);
         }
+    }
+
+    fn loss_of(&self, learner: &Learner, local: &Local) -> Option<DropCause> {
+        let timing = local.config.timing;
+        let detector = &local.failure_detector;
+        let is_silent = detector.is_suspected(learner.server, learner.heartbeat);
+        let stuck_ms = local.now_ms.saturating_sub(learner.last_progress_ms);
+        let is_stuck = stuck_ms >= timing.hang_limit_ms;
+        let is_lost = match learner.stage {
+            // Waits for this server's own promise.
+            LearnerStage::Discovery if self.stage == Stage::Promising => false,
+            LearnerStage::Discovery => is_stuck || is_silent && stuck_ms >= timing.init_limit_ms,
+            LearnerStage::Promised(_) | LearnerStage::Planning { .. } => is_silent,
+            LearnerStage::Snapshot { .. } => is_silent || is_stuck,
+            LearnerStage::Streaming { .. } => is_silent || learner.has_unacked() && is_stuck,
+        };
+        if !is_lost {
+            return None;
+        }
+        if !is_silent {
+            return Some(DropCause::LearnerStuck { stuck_ms });
+        }
+        let heard_ms = learner.heartbeat.at_ms;
+        let timeout_ms = detector.deadline_ms(learner.server, learner.heartbeat) - heard_ms;
+        Some(DropCause::LearnerSilent { silence_ms: detector.silence_ms(heard_ms), timeout_ms })
     }
 
     /// Whether a quorum is connected, but too few of its voters can promise the present epoch. The others connected
@@ -238,4 +279,9 @@ impl Leader {
     fn next_epoch_ms(&self, local: &Local) -> u64 {
         self.next_epoch_burst_ms.saturating_sub((EPOCHS_AT_ONCE - 1) * local.config.timing.epoch_interval_ms)
     }
+}
+
+/// The voters besides this server for which `is_wanted` holds.
+fn other_voters(local: &Local, is_wanted: impl Fn(ServerId) -> bool) -> Vec<ServerId> {
+    local.configs.voters().filter(|server| *server != local.me() && is_wanted(*server)).collect()
 }

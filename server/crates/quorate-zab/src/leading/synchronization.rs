@@ -11,9 +11,10 @@ use quorate_types::{LogPosition, Zxid};
 
 use super::Leader;
 use super::learner::{EpochAck, Stage};
+use crate::decision::DropCause;
 use crate::input::LogRead;
 use crate::local::Local;
-use crate::message::{ConnectionId, Message, Plan, Refusal};
+use crate::message::{ConnectionId, Message, Plan};
 use crate::output::{Output, PeerOutput};
 
 impl Leader {
@@ -26,7 +27,7 @@ impl Leader {
         let common = local.history.common_prefix(&ack.epochs).unwrap_or(Zxid::ZERO);
         if common < ack.delivered {
             // The records that the learner has applied were committed, so this log should have them. One disk is wrong.
-            return self.refuse(connection, Refusal::Diverged { common }, local, out);
+            return self.refuse_diverged(connection, common, local, out);
         }
         if common < local.log_start {
             return self.plan_snapshot(connection, common, local, out);
@@ -53,7 +54,7 @@ impl Leader {
     ) {
         let plan = if ack.last.zxid == base.zxid { Plan::Diff } else { Plan::Trunc };
         if plan == Plan::Diff && ack.last != base {
-            return self.refuse(connection, Refusal::Diverged { common: base.zxid }, local, out);
+            return self.refuse_diverged(connection, base.zxid, local, out);
         }
         self.send_plan(connection, plan, base, local, out);
         if let Some(learner) = self.learners.get_mut(&connection) {
@@ -65,7 +66,7 @@ impl Leader {
     /// to include the whole common prefix. Otherwise it could replace records that the learner has acknowledged.
     fn plan_snapshot(&mut self, connection: ConnectionId, common: Zxid, local: &mut Local, out: &mut Vec<Output>) {
         let Some(base) = local.snapshot.filter(|snapshot| snapshot.zxid >= common) else {
-            return self.drop_learner(connection, local, out);
+            return self.drop_learner(connection, DropCause::RecordsPurged, local, out);
         };
         self.send_plan(connection, Plan::Snap, base, local, out);
         if let Some(learner) = self.learners.get_mut(&connection) {
@@ -103,13 +104,13 @@ impl Leader {
                 self.send_records(connection, frames, local, out);
             }
             // The records were purged meanwhile. The learner will connect again, and get a snapshot.
-            (_, LogRead::NotInLog) => self.drop_learner(connection, local, out),
+            (_, LogRead::NotInLog) => self.drop_learner(connection, DropCause::RecordsPurged, local, out),
         }
     }
 
     pub(crate) fn on_snapshot_failed(&mut self, connection: ConnectionId, local: &mut Local, out: &mut Vec<Output>) {
         if self.learners.get(&connection).is_some_and(|learner| matches!(learner.stage, Stage::Snapshot { .. })) {
-            self.drop_learner(connection, local, out);
+            self.drop_learner(connection, DropCause::SnapshotNotSent, local, out);
         }
     }
 }

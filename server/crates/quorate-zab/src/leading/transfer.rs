@@ -10,6 +10,7 @@ use quorate_types::ServerId;
 
 use super::learner::Learner;
 use super::{Leader, Stage};
+use crate::decision::{Decision, HandoverCause};
 use crate::local::Local;
 use crate::message::Message;
 use crate::output::Output;
@@ -19,9 +20,10 @@ use crate::zab::Transition;
 const PACE_UNIT_MS: u64 = 100;
 
 /// A transfer that waits for its target.
-#[derive(Clone, Debug)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct Transfer {
     target: ServerId,
+    cause: HandoverCause,
     /// When the transfer is canceled.
     expires_ms: u64,
 }
@@ -43,6 +45,7 @@ impl Leader {
     pub(crate) fn transfer(
         &mut self,
         is_wanted: impl Fn(ServerId) -> bool,
+        cause: HandoverCause,
         local: &Local,
     ) -> Result<ServerId, NotTransferred> {
         if !self.can_propose() {
@@ -58,7 +61,7 @@ impl Leader {
         // The records in flight may need the rest of one sync, and another one.
         let wait_ms = local.failure_detector.timeout_ms(best.server) + 2 * best.fsync_latency.ms(local.now_ms);
         let (target, expires_ms) = (best.server, local.now_ms + wait_ms);
-        self.transfer = Some(Transfer { target, expires_ms });
+        self.transfer = Some(Transfer { target, cause, expires_ms });
         Ok(target)
     }
 
@@ -70,20 +73,28 @@ impl Leader {
 
     /// Completes the transfer once the target has every record. Cancels it if the target can no longer take over.
     pub(super) fn complete_transfer(&mut self, local: &Local, out: &mut Vec<Output>) -> Option<Transition> {
-        let target = self.transfer.as_ref()?.target;
+        let Transfer { target, cause, .. } = self.transfer?;
         let Some(learner) = self.intact_learner(target).filter(|learner| self.can_take_over(learner, local)) else {
-            self.transfer = None;
+            self.cancel_transfer(out);
             return None;
         };
         let last = local.history.last();
         if self.stage != Stage::Broadcast || learner.matched != last || local.commit != last {
             return None;
         }
-        Some(self.hand_off(target, local, out))
+        Some(self.hand_off(target, cause, local, out))
     }
 
     /// Tells all learners to follow `target`.
-    pub(super) fn hand_off(&self, target: ServerId, local: &Local, out: &mut Vec<Output>) -> Transition {
+    pub(super) fn hand_off(
+        &self,
+        target: ServerId,
+        cause: HandoverCause,
+        local: &Local,
+        out: &mut Vec<Output>,
+    ) -> Transition {
+        debug_assert!(self.connection_with(target).is_some(), "handed over to {target:?}, which is not connected");
+        out.push(Output::Decision(Decision::HandedOver { target, cause }));
         for connection in self.learners.keys() {
             self.send(*connection, local, out, |epoch| Message::Handoff { epoch, target });
         }
@@ -91,7 +102,15 @@ impl Leader {
     }
 
     /// Cancels a transfer that has taken too long.
-    pub(super) fn expire_transfer(&mut self, local: &Local) {
-        self.transfer.take_if(|transfer| local.now_ms >= transfer.expires_ms);
+    pub(super) fn expire_transfer(&mut self, local: &Local, out: &mut Vec<Output>) {
+        if self.transfer.is_some_and(|transfer| local.now_ms >= transfer.expires_ms) {
+            self.cancel_transfer(out);
+        }
+    }
+
+    fn cancel_transfer(&mut self, out: &mut Vec<Output>) {
+        if let Some(Transfer { target, cause, .. }) = self.transfer.take() {
+            out.push(Output::Decision(Decision::CanceledHandover { target, cause }));
+        }
     }
 }

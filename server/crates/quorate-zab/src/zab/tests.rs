@@ -43,6 +43,7 @@ fn z(epoch: u32, counter: u32) -> Zxid {
 /// The outputs in short form: `promise 1`, `append (1,0)`, `deliver (1,0)`, `established 1`.
 fn trace(out: &mut Vec<Output>) -> Vec<std::string::String> {
     out.drain(..)
+        .filter(|output| !matches!(output, Output::Decision(_)))
         .map(|output| match output {
             Output::Append { frame, .. } => std::format!("append {:?}", frame.zxid()),
             Output::Promise { promise, .. } => std::format!("promise {}", promise.epoch.0),

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use quorate_types::ServerId;
-use quorate_zab::{Configs, Limits, Member, MemberRole, Members, VotingStatus};
+use quorate_zab::{Configs, HandoverCause, Limits, Member, MemberRole, Members, VotingStatus};
 
 use crate::rng::Rng;
 use crate::world::{World, WorldConfig};
@@ -156,7 +156,9 @@ impl Faults {
             world.purge(id);
         }
         if world.rng.chance(self.transfer)
-            && world.with(id, |zab, _| zab.transfer(None)).is_some_and(|result| result.is_ok())
+            && world
+                .with(id, |zab, _| zab.transfer(None, HandoverCause::Requested))
+                .is_some_and(|result| result.is_ok())
         {
             world.oracle.count_event("transfer begun");
         }

@@ -1,5 +1,6 @@
 //! Scenarios, each with its own faults. Many reproduce a bug of ZooKeeper, and name the issue in ZooKeeper's tracker.
 
+mod causes;
 mod discovery;
 mod durability;
 mod elections;
@@ -11,9 +12,11 @@ mod incarnations;
 mod membership;
 mod service;
 mod slow_disks;
+mod transcripts;
 mod view;
 
 use quorate_types::{ServerId, Zxid};
+use quorate_zab::HandoverCause;
 
 use crate::faults::check_all_links;
 use crate::world::{World, WorldConfig};
@@ -76,7 +79,7 @@ fn start_and_settle(world: &mut World, ids: &[ServerId]) -> ServerId {
     start(world, ids);
     let (leader, wanted) = (settle(world), *ids.last().unwrap());
     if leader != wanted {
-        world.with(leader, |zab, _| zab.transfer(Some(wanted))).unwrap().unwrap();
+        world.with(leader, |zab, _| zab.transfer(Some(wanted), HandoverCause::Requested)).unwrap().unwrap();
         world.run(50);
         settle(world);
     }

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use quorate_types::{Epoch, Role, ServerId, Zxid};
 use quorate_zab::{
-    Config, Configs, ConnectionId, Input, Limits, Members, Notification, Output, PeerOutput, Phase, SnapshotBase,
-    Timing, Vote, VotingStatus, Zab,
+    Config, Configs, ConnectionId, Decision, Input, Limits, Members, Notification, Output, PeerOutput, Phase,
+    SnapshotBase, Timing, Vote, VotingStatus, Zab,
 };
 
 use crate::disk::{DiskOp, SimDisk};
@@ -153,6 +153,8 @@ pub(crate) struct World {
     events: BTreeMap<(u64, u64), (u64, Event)>,
     scheduled_events: u64,
     pub(crate) is_tracing: bool,
+    /// The decisions of all servers, each with its time.
+    pub(crate) decisions: Vec<(u64, ServerId, Decision)>,
 }
 
 impl World {
@@ -190,6 +192,7 @@ impl World {
             events: BTreeMap::new(),
             scheduled_events: 0,
             is_tracing: std::env::var_os("QUORATE_ZAB_TRACE").is_some(),
+            decisions: Vec::new(),
         }
     }
 
@@ -484,6 +487,7 @@ impl World {
             }
             Output::FromLeader(payload) => self.server(id).payloads.push(payload.to_vec()),
             Output::Digest(_) => {}
+            Output::Decision(decision) => self.decisions.push((self.now_ms, id, decision)),
             Output::Peer(output) => self.carry_out_peer(id, output),
             Output::Halt(halt) => panic!("Divergence: {id:?} stopped with {halt:?}"),
         }

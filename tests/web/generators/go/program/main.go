@@ -121,6 +121,7 @@ func ensemble(ctx context.Context, cluster *q.ClusterAPIService) {
 	equal(len(must(cluster.ChangeMembers(ctx).MembersChange(q.MembersChange{Add: members}).Execute()).Members), 3)
 	equal(len(must(cluster.GetServers(ctx).HistoryMs(60000).Execute()).Servers), 3)
 	equal(len(must(cluster.GetLoad(ctx).Limit(1).Execute()).Clients), 1)
+	equal(len(must(cluster.GetClusterEvents(ctx).WithinMs(600000).Execute()).Sources), 3)
 	backup := must(cluster.GetSnapshot(ctx).Execute())
 	defer os.Remove(backup.Name())
 	must(cluster.RestoreSnapshot(ctx).Body(backup).Execute())

@@ -1,6 +1,6 @@
 //! Sessions of clients that are connected to a follower, and the list of sessions.
 
-use quorate_types::{ListedSession, LocalOp, Precondition, SessionId, SessionQuery, SessionSecret};
+use quorate_types::{ClientStream, ListedSession, LocalOp, Precondition, SessionId, SessionQuery, SessionSecret};
 
 use super::tenants::{transfer_leadership, world_where_two_lacks};
 use super::*;
@@ -91,7 +91,7 @@ fn client_is_disconnected_until_it_returns() {
     let id = open_session(&mut world, follower, 1);
     let is_disconnected = |world: &mut World| {
         world.advance(500);
-        list(world, follower, SessionQuery::One(id)).pop().unwrap().client.unwrap().is_disconnected
+        list(world, follower, SessionQuery::One(id)).pop().unwrap().client.unwrap().stream == ClientStream::Closed
     };
     let attach = Request::new(LocalOp::AttachSession { exclusive: false }, Arc::new(Caller::anonymous()));
     let request = Request { session: Some((id, SECRET)), ..attach };

@@ -1,7 +1,7 @@
 //! Promises, new epochs, and transfers of leadership.
 
 use quorate_types::Epoch;
-use quorate_zab::{Phase, Promise, Zab};
+use quorate_zab::{HandoverCause, Phase, Promise, Zab};
 
 use super::*;
 
@@ -62,7 +62,7 @@ fn transfer_needs_no_election() {
     assert_eq!(start_and_settle(&mut world, &[ONE, TWO, THREE]), THREE);
     let last = propose(&mut world, THREE, 3);
     let epoch = world.zab(THREE).unwrap().epoch();
-    assert_eq!(world.with(THREE, |zab, _| zab.transfer(Some(ONE))), Some(Ok(ONE)));
+    assert_eq!(world.with(THREE, |zab, _| zab.transfer(Some(ONE), HandoverCause::Requested)), Some(Ok(ONE)));
     assert_eq!(world.propose(THREE, b"held back"), None);
     let takes_over = |world: &World| world.leader() == Some(ONE);
     assert!(world.run_until(60, takes_over), "the transfer took as long as an election");
@@ -78,7 +78,7 @@ fn transfer_to_unresponsive_target_costs_at_most_an_election() {
         assert_eq!(start_and_settle(&mut world, &[ONE, TWO, THREE]), THREE);
         world.stall_disk(TWO);
         propose(&mut world, THREE, 1);
-        assert_eq!(world.with(THREE, |zab, _| zab.transfer(Some(TWO))), Some(Ok(TWO)));
+        assert_eq!(world.with(THREE, |zab, _| zab.transfer(Some(TWO), HandoverCause::Requested)), Some(Ok(TWO)));
         world.run(20);
         assert_eq!(world.zab(THREE).map(Zab::phase), Some(Phase::Broadcast), "the leader waits for the target's log");
         if crash_first {
@@ -106,7 +106,7 @@ fn repeated_transfers_ignore_old_notifications() {
                 if leader == target {
                     continue;
                 }
-                world.with(leader, |zab, _| zab.transfer(Some(target))).unwrap().unwrap();
+                world.with(leader, |zab, _| zab.transfer(Some(target), HandoverCause::Requested)).unwrap().unwrap();
                 world.run(50);
                 assert_eq!(settle(&mut world), target, "seed {seed}, {voters:?}");
             }

@@ -12,7 +12,7 @@ use super::*;
 
 /// Server 1 ran alone, and has logged txns. From now on, three servers are configured. Returns the zxid of the last
 /// txn.
-fn single_server_with_data() -> (World, Zxid) {
+pub(super) fn single_server_with_data() -> (World, Zxid) {
     let mut world = World::new(7, WorldConfig { joiners: vec![TWO, THREE], ..WorldConfig::of(&[1]) });
     world.start(ONE);
     settle(&mut world);
@@ -143,7 +143,7 @@ fn restarted_single_server() -> Zab {
     zab
 }
 
-fn notification_from(from: ServerId, role: Role, members: &[ServerId], is_blank: bool) -> Input {
+pub(super) fn notification_from(from: ServerId, role: Role, members: &[ServerId], is_blank: bool) -> Input {
     let members = Members::founding(members.iter().copied());
     let vote = Some(Vote { last: Zxid::new(Epoch(9), 0), leader: from });
     let epoch = (role == Role::Leading).then_some(Epoch(9));

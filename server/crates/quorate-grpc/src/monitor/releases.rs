@@ -1,0 +1,121 @@
+//! Locks that were released, as events. They come from the history, so the caller sees what it could read there.
+
+use quorate_proto::v1::{ClusterEvent, Consistency, ListEventsRequest, ListEventsResponse, RequestOptions};
+use quorate_runtime::handles::Handles;
+use quorate_runtime::monitor;
+use quorate_types::contender::Contender;
+use quorate_types::limits::HISTORY_PAGE_MAX;
+use quorate_types::{
+    Author, ChangeKind, HistoryQuery, ListedChange, LocalOp, Op, Path, ReadOp, Reply, SessionId, Zxid, path,
+};
+use tonic::{Code, Status};
+
+use crate::convert::ParsedRequest;
+use crate::options::Call;
+use crate::route::replica_reply;
+
+/// Maximum number of deleted contenders whose queue is read, to find out whether they held their lock.
+const READS_MAX: usize = 32;
+
+/// Adds the last releases of the locks at or below `top`.
+pub(super) async fn add(
+    response: &mut ListEventsResponse,
+    top: Path,
+    request: &ListEventsRequest,
+    handles: &Handles,
+    call: &Call,
+) -> Result<(), Status> {
+    let query = HistoryQuery { path: top, recursive: true, before: (Zxid(u64::MAX), 0), limit: HISTORY_PAGE_MAX };
+    let Some(Reply::History(page)) = read(LocalOp::History(query), handles, call).await? else {
+        response.history_hidden = true;
+        return Ok(());
+    };
+    let since_ms = match request.within_ms {
+        0 => i64::MIN,
+        within_ms => handles.clock.now().wall_ms.saturating_sub_unsigned(within_ms),
+    };
+    let mut complete_since_ms = page.next_before.and(page.changes.last()).map(|oldest| oldest.time_ms);
+    // The contenders that were deleted later than the present one, and so were in the queue with it if they are older.
+    let mut later: Vec<(&str, Contender<'_>)> = Vec::new();
+    let mut reads = 0;
+    for change in page.changes.iter().take_while(|change| change.time_ms >= since_ms) {
+        let Some((lock, contender)) = deleted_contender(change) else { continue };
+        let was_waiting = later.iter().any(|(other_lock, other)| *other_lock == lock && other.blocks(&contender));
+        later.push((lock, contender));
+        let is_wanted = request.session_id == 0 || request.session_id == change.event.stat.ephemeral_owner.0;
+        let is_explained = response.events.iter().any(|end| end.session.is_some() && end.zxid == change.event.zxid.0);
+        if was_waiting || is_explained || !is_wanted {
+            continue;
+        }
+        reads += 1;
+        if reads > READS_MAX {
+            complete_since_ms = Some(change.time_ms);
+            break;
+        }
+        if !is_blocked_now(lock, contender, handles, call).await? {
+            // To say that no session has ended is as much as to say that one has.
+            let is_release =
+                !response.sessions_hidden && monitor::ended_no_session(handles, change.event.zxid, change.time_ms);
+            response.events.push(event(change, lock, is_release));
+        }
+    }
+    response.complete_since_ms =
+        response.complete_since_ms.max(complete_since_ms.filter(|time_ms| *time_ms >= since_ms));
+    response.events.sort_by_key(|event| (event.time_ms, event.zxid));
+    Ok(())
+}
+
+/// Returns `None` if the caller may not read, or the znode does not exist.
+async fn read(op: impl Into<Op>, handles: &Handles, call: &Call) -> Result<Option<Reply>, Status> {
+    // Events need no leader.
+    let options = RequestOptions { consistency: Consistency::Local.into(), ..RequestOptions::default() };
+    match replica_reply(handles, call, Ok(ParsedRequest::new(op, Some(options)))).await {
+        Ok((reply, ..)) => Ok(Some(reply)),
+        Err(refused) if matches!(refused.code(), Code::PermissionDenied | Code::NotFound) => Ok(None),
+        Err(failed) => Err(failed),
+    }
+}
+
+fn deleted_contender(change: &ListedChange) -> Option<(&str, Contender<'_>)> {
+    if change.event.kind != ChangeKind::Deleted {
+        return None;
+    }
+    Some((path::parent(&change.event.path)?, Contender::parse(path::name(&change.event.path))?))
+}
+
+/// Whether a contender that blocks this one still exists.
+async fn is_blocked_now(lock: &str, contender: Contender<'_>, handles: &Handles, call: &Call) -> Result<bool, Status> {
+    let Ok(path) = Path::new_long(lock) else { return Ok(false) };
+    let op = ReadOp::Blocker { path, contender: contender.name.to_owned() };
+    let Some(Reply::Children { children, .. }) = read(LocalOp::Read { op, watch: false }, handles, call).await? else {
+        return Ok(false);
+    };
+    Ok(children.iter().filter_map(|child| Contender::parse(&child.name)).any(|other| other.blocks(&contender)))
+}
+
+fn event(change: &ListedChange, lock: &str, is_release: bool) -> ClusterEvent {
+    let holder = match change.event.stat.ephemeral_owner {
+        SessionId::NONE => "its holder".to_owned(),
+        session => format!("session {session}"),
+    };
+    let by = match &change.author {
+        Some(Author::Verified(identity) | Author::Unverified(identity)) => format!(" by {}", identity.escape_debug()),
+        Some(Author::Anonymous) => " by an anonymous caller".to_owned(),
+        Some(Author::Expiry | Author::Server) | None => String::new(),
+    };
+    let (cause, text) = match is_release {
+        true => ("released", format!("the lock {lock} was released: a request{by} deleted the znode of {holder}")),
+        false => ("znode_deleted", format!("the lock {lock} was freed: the znode of {holder} was deleted{by}")),
+    };
+    ClusterEvent {
+        time_ms: change.time_ms,
+        first_time_ms: change.time_ms,
+        count: 1,
+        kind: "lock_freed".to_owned(),
+        cause: cause.to_owned(),
+        text,
+        zxid: change.event.zxid.0,
+        lock: lock.to_owned(),
+        ..ClusterEvent::default()
+    }
+}

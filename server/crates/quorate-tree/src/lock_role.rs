@@ -1,0 +1,32 @@
+//! `LockRole`: whether a contender holds its lock.
+
+use quorate_types::contender::Contender;
+use quorate_types::path;
+
+use crate::Tree;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LockRole {
+    Holder,
+    Waiter,
+    /// The queue is too long to search.
+    Undetermined,
+}
+
+impl Tree {
+    /// Returns `None` unless the znode is named like a contender. Compares it with at most `compared_max` siblings, and
+    /// subtracts their number from it.
+    #[must_use]
+    pub fn lock_role(&self, path: &str, compared_max: &mut usize) -> Option<LockRole> {
+        let own = Contender::parse(path::name(path))?;
+        let lock = self.lookup(path::parent(path)?)?;
+        for sibling in self.slab[lock].children()?.iter() {
+            let Some(left) = compared_max.checked_sub(1) else { return Some(LockRole::Undetermined) };
+            *compared_max = left;
+            if Contender::parse(self.slab[sibling].name_str()).is_some_and(|other| other.blocks(&own)) {
+                return Some(LockRole::Waiter);
+            }
+        }
+        Some(LockRole::Holder)
+    }
+}
