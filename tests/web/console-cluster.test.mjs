@@ -81,7 +81,9 @@ describe("cluster and load", { concurrency: true }, () => {
     await button(page, `Make leader: server ${target}`).click();
     await button(page, "Hand over").click();
     await shows(card(page, target), "leading");
-    await rows(page, "Events").filter({ hasText: `handed the leadership to server ${target}, because an operator` }).waitFor();
+    await rows(page, "Events")
+      .filter({ hasText: `handed the leadership to server ${target}, because an operator` })
+      .waitFor();
     process.kill(servers[2].pid, "SIGKILL");
     await shows(problems(page), /Server 3 is not connected.*one more failure stops all writes/);
     await Promise.all([shows(card(page, 3), "1 problem"), shows(card(page, 3), "No figures")]);

@@ -39,7 +39,11 @@ test("a lock shows its holder and its queue, and the next one gets it when the h
   await button(page, "End session").click();
   await tableRow(page, "Lock /locks/deploy", /Holder host-2/).waitFor();
   assert.equal((await exit)[0], 8, "the lock is lost");
-  await tableRow(page, "Last holders", /was ended by an anonymous operator.* It held the lock \/locks\/deploy/).waitFor();
+  await tableRow(
+    page,
+    "Last holders",
+    /was ended by an anonymous operator.* It held the lock \/locks\/deploy/,
+  ).waitFor();
   next.kill("SIGKILL");
   await tableRow(page, "Lock /locks/deploy", /Holder host-2 .* Disconnected/).waitFor();
 });
@@ -52,7 +56,7 @@ test("a free lock shows how its last holder gave it up", async (t) => {
   const page = await openConsole(t, server.http, "#/tree/locks/deploy");
   await tableRow(page, "Lock /locks/deploy", /Holder/).waitFor();
   await client.send("DELETE", "znodes/locks/deploy/lock-0000000000");
-  await tableRow(page, "Last holders", `was released: a request deleted the znode of session ${id}`).waitFor();
+  await tableRow(page, "Last holders", `or deleted: a request removed the znode of session ${id}`).waitFor();
 });
 
 test("a silent session stands out, and the filter finds a session by its znodes", async (t) => {

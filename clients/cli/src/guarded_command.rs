@@ -131,6 +131,14 @@ impl GuardedCommand {
         }
     }
 
+    /// Says that a holder without a command has given up `what`. Call it after the release, which a blocked message must
+    /// not delay.
+    pub(crate) fn report_release(&self, what: &str, outcome: &Result<Outcome, Failure>) {
+        if self.command.is_empty() && matches!(outcome, Ok(Outcome::Done { .. })) {
+            print_message(format_args!("interrupted: gave up {what}"));
+        }
+    }
+
     /// Data of the holder's znode.
     fn data(&self) -> String {
         self.data.clone().unwrap_or_else(|| {

@@ -387,7 +387,7 @@ type ServerFigures struct {
 	TokenIssuers *TokenIssuers `protobuf:"bytes,30,opt,name=token_issuers,json=tokenIssuers,proto3" json:"token_issuers,omitempty"`
 	// The long-lived tokens in use at this server that expire within two weeks, the earliest first; at most 20.
 	ExpiringTokens []*ExpiringToken `protobuf:"bytes,31,rep,name=expiring_tokens,json=expiringTokens,proto3" json:"expiring_tokens,omitempty"`
-	// Absent if the server has seen no change of the leader since its start, and in earlier releases.
+	// Absent if the server has seen no election or handover since its start, and in earlier releases.
 	LastElection  *Election `protobuf:"bytes,32,opt,name=last_election,json=lastElection,proto3" json:"last_election,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -647,7 +647,7 @@ func (x *ServerFigures) GetLastElection() *Election {
 	return nil
 }
 
-// A change of the leader, by an election or a handover.
+// An election, which the same leader may have won again, or a handover.
 type Election struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The first epoch of the new leader.

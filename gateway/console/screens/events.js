@@ -20,7 +20,9 @@ const HOLDERS_SHOWN = 3;
  */
 function readEvents(filter, signal) {
   const query = { within_ms: DAY_MS, ...filter };
-  return requestJson("v1/cluster/events", { query, workMs: GATHER_MS, signal }).catch(ignore("UNIMPLEMENTED", "NO_AUTH"));
+  return requestJson("v1/cluster/events", { query, workMs: GATHER_MS, signal }).catch(
+    ignore("UNIMPLEMENTED", "NO_AUTH"),
+  );
 }
 
 /** @param {Api.ClusterEvent} event */
@@ -78,5 +80,8 @@ export async function lastHolders(path, signal) {
     .toReversed()
     .slice(0, HOLDERS_SHOWN)
     .map((event) => ({ key: event.zxid ?? "", cells: [timeOf(event), format.sentence(event.text)] }));
-  return h.section({ class: "card recipe events" }, table("Last holders", ["Time", "How the last holders lost it"], rows));
+  return h.section(
+    { class: "card recipe events" },
+    table("Last holders", ["Time", "How the last holders lost it"], rows),
+  );
 }

@@ -125,8 +125,8 @@ pub(crate) async fn load(ForCaller(gateway): ForCaller, uri: Uri) -> Result<Resp
 )]
 pub(crate) async fn events(ForCaller(gateway): ForCaller, uri: Uri) -> Result<Response, Problem> {
     let EventsParameters { within_ms, path, session_id } = query::parse(&uri)?;
-    if within_ms == Some(0) {
-        return Err(Problem::bad_arguments("within_ms must be at least 1: leave it out to get all events"));
+    if within_ms.is_some_and(|ms| ms == 0 || i64::try_from(ms).is_err()) {
+        return Err(Problem::bad_arguments("within_ms is out of range: leave it out to get all events"));
     }
     let session_id = match session_id.as_deref().map(Hex::parse) {
         None => 0,

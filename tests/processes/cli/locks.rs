@@ -180,7 +180,7 @@ fn exclusive_lock_has_one_holder_and_shared_lock_has_several() {
     waiting.terminate();
     check_exit(waiting, 128 + 15, "interrupted while waiting for the lock /locks/a");
     shared.terminate();
-    check_exit(shared, 0, "holding the lock /locks/a until interrupted");
+    check_exit(shared, 0, "holding the lock /locks/a until interrupted\ninterrupted: gave up the lock /locks/a\n");
     assert_eq!(contenders(&cli, "/locks/a"), [""; 0]);
 }
 

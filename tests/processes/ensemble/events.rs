@@ -178,7 +178,8 @@ async fn lost_locks_are_told_apart() {
     let is_freed = async || {
         let listed = run(asked, &["events", "--path", "/released"]);
         // The command closes its session while it deletes its znode.
-        listed.contains("the lock /released was released") || listed.contains("closed by its owner. It held the lock")
+        listed.contains("the lock /released was released or deleted")
+            || listed.contains("closed by its owner. It held the lock")
     };
     wait::until("the release", is_freed).await;
     assert!(!ensemble.server(leader).log().contains("closed by its owner"));
@@ -204,12 +205,32 @@ async fn waiter_that_gives_up_frees_no_lock() {
     waiter.delete(contend().await.unwrap().path).await.unwrap();
     assert!(run(&server, &["events", "--path", "/lock"]).starts_with("no events"));
     contend().await.unwrap();
+    let waiter_id = format!("{:#x}", waiter.id());
     waiter.close().await.unwrap();
     guard.release().await.unwrap();
     let listed = run(&server, &["events", "--path", "/lock"]);
-    let [_, closed, released, _] = listed.lines().collect::<Vec<_>>()[..] else { panic!("{listed}") };
-    assert!(closed.ends_with("was closed by its owner. It waited for the lock /lock"), "{listed}");
-    assert!(released.ends_with(&format!("a request deleted the znode of session {:#x}", holder.id())), "{listed}");
+    let [_, released, _] = listed.lines().collect::<Vec<_>>()[..] else { panic!("{listed}") };
+    assert!(released.ends_with(&format!("a request removed the znode of session {:#x}", holder.id())), "{listed}");
+    assert!(run(&server, &["events", "--session", &waiter_id]).contains("by its owner. It waited for the lock /lock"));
+}
+
+#[tokio::test]
+async fn holders_stay_listed_after_their_lock_was_deleted_and_created_again() {
+    let server = Server::start();
+    let session = client_of(&server).open_session(WAIT_MAX).await.unwrap();
+    let contend = || session.create("/lock/lock-", "").mode(CreateMode::EphemeralSequential);
+    for _ in 0..2 {
+        session.create("/lock", "").await.unwrap();
+        session.delete(contend().await.unwrap().path).await.unwrap();
+        // A holder and a waiter, which are deleted together with the lock.
+        contend().await.unwrap();
+        contend().await.unwrap();
+        run(&server, &["deleteall", "/lock", "--yes"]);
+    }
+    session.create("/lock", "").await.unwrap();
+    contend().await.unwrap();
+    let listed = run(&server, &["events", "--path", "/lock"]);
+    assert_eq!(listed.matches("was released or deleted").count(), 4, "{listed}");
 }
 
 #[tokio::test]

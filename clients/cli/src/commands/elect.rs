@@ -122,6 +122,7 @@ impl Elect {
             Err(failure) => Err(failure),
         };
         guarded_command::close_session(session).await;
+        self.guarded_command.report_release(what, &outcome);
         outcome
     }
 }

@@ -3,13 +3,14 @@
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
 use quorate_client::{Client, Reason, proto};
 use quorate_json::{EventDocument, EventsDocument, Timestamp, parse_rfc3339};
 
 use crate::document::parse_id;
 use crate::exit::Failure;
 use crate::printer::Printer;
-use crate::text::{escape_line, format_duration};
+use crate::text::escape_line;
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -29,7 +30,7 @@ pub struct Events {
     since: Duration,
 
     /// Only the locks at or below this path that were freed, and the sessions that ended with a znode there
-    #[arg(long)]
+    #[arg(long, value_parser = NonEmptyStringValueParser::new())]
     path: Option<String>,
 
     /// Only the end of this session
@@ -65,7 +66,7 @@ impl Events {
             printer.line(&line(event))?;
         }
         if document.events.is_empty() {
-            printer.line(&format!("no events in the last {}", format_duration(self.since.as_millis())))?;
+            printer.line("no events in this time")?;
         }
         document.notes.iter().try_for_each(|note| printer.line(&format!("note: {}", escape_line(note))))
     }

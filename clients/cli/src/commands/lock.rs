@@ -52,6 +52,7 @@ impl Lock {
             Err(failure) => Err(failure),
         };
         guarded_command::close_session(session).await;
+        command.report_release(&what, &outcome);
         outcome?.into_result(&what)
     }
 }

@@ -43,7 +43,7 @@ struct StatusDocument<'a> {
     epoch: u32,
     zxid: String,
     leader_id: Option<u32>,
-    /// Time since the leader last changed, as far as the running servers have seen that.
+    /// Time since the last election or handover that a running server has seen.
     last_election_age_ms: Option<u64>,
     uptime_ms: u128,
     znodes: u64,
@@ -194,9 +194,10 @@ fn table(status: &StatusDocument<'_>) -> Table {
         ("disk", disk),
         ("digest", status.digest.clone()),
     ];
-    let election = status.last_election_age_ms.filter(|age_ms| *age_ms < RECENT_ELECTION_MS).map(|age_ms| {
-        ("election", format!("the leader changed {} ago: `quorate events` says why", format_duration(age_ms.into())))
-    });
+    let election = status
+        .last_election_age_ms
+        .filter(|age_ms| *age_ms < RECENT_ELECTION_MS)
+        .map(|age_ms| ("election", format!("{} ago: `quorate events` says why", format_duration(age_ms.into()))));
     let problems = status.problems.iter().map(|problem| ("problem", problem.clone()));
     for (name, value) in problems.chain(rows).chain(election) {
         table.add_row([name.to_owned(), value]);

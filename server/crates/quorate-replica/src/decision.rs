@@ -41,6 +41,7 @@ pub enum OperatorRequest {
     Restore,
     SuspendTenant(TenantName),
     DeleteTenant(TenantName),
+    RevokeTokens,
 }
 
 /// A session, as it was just before its end.
@@ -77,6 +78,8 @@ pub struct Ephemeral {
 pub enum EndCause {
     ClosedByOwner,
     EndedByOperator(Operator),
+    /// By the owner or by an operator: a learner of an earlier release does not say which.
+    ClosedAtOlderServer,
     /// The client's connection had closed.
     ExpiredDisconnected,
     /// The client's connection was open.
@@ -87,6 +90,9 @@ pub enum EndCause {
     ExpiredServerLost,
     /// No server has reported a client of the session to this leader.
     ExpiredUnheard,
+    /// The session has expired, because the servers refuse the clients of its tenant.
+    TenantSuspended,
+    /// As [`EndCause::TenantSuspended`].
     TenantDeleted,
     BackupRestored,
     /// During a takeover, ZooKeeper has closed or expired the session.
@@ -109,7 +115,8 @@ pub(crate) fn proven_identity(caller: &Caller) -> String {
 }
 
 impl OperatorRequest {
-    pub(crate) fn of(op: &Op) -> Option<OperatorRequest> {
+    /// The requests of tenants are no events of the ensemble, so that tenants cannot push those out.
+    pub(crate) fn of(op: &Op, caller: &Caller) -> Option<OperatorRequest> {
         Some(match op {
             Op::Leader(LeaderOp::TransferLeadership { target }) => {
                 OperatorRequest::TransferLeadership { target: *target }
@@ -120,6 +127,9 @@ impl OperatorRequest {
                 OperatorRequest::SuspendTenant(name.clone())
             }
             Op::Update(Update::Tenant(TenantChange::Delete { name })) => OperatorRequest::DeleteTenant(name.clone()),
+            Op::Update(Update::Tenant(TenantChange::Revoke { .. })) if caller.tenant.is_none() => {
+                OperatorRequest::RevokeTokens
+            }
             _ => return None,
         })
     }
@@ -137,6 +147,7 @@ impl fmt::Display for OperatorRequest {
             OperatorRequest::Restore => f.write_str("restore a backup"),
             OperatorRequest::SuspendTenant(name) => write!(f, "suspend the tenant {name}"),
             OperatorRequest::DeleteTenant(name) => write!(f, "delete the tenant {name}"),
+            OperatorRequest::RevokeTokens => f.write_str("revoke tokens"),
         }
     }
 }

@@ -15,6 +15,7 @@ use quorate_types::{
 };
 
 use crate::agreement::Serving;
+use crate::context::Context;
 use crate::decision::{Decision, EndCause, Operator, OperatorRequest};
 use crate::errors::{deadline_exceeded, deadline_passed_before_start, other_timeline, session_expired, snapshot_full};
 use crate::messages::encode_request;
@@ -48,7 +49,7 @@ impl Replica {
             self.sessions.touch_if_valid(&request, SessionUse::Read, &self.cx);
             return self.cx.answer(outbox, tag, Err(error));
         }
-        if let Some(requested) = OperatorRequest::of(&request.op) {
+        if let Some(requested) = OperatorRequest::of(&request.op, &request.caller) {
             let operator = Operator::of(&request.caller);
             self.cx.effects.decisions.push(Decision::Requested { operator, request: requested });
         }
@@ -294,7 +295,7 @@ impl Replica {
                     _ => {}
                 }
                 if let TxnBody::CloseSession { id, .. } = txn.body {
-                    self.sessions.on_end_proposed(id, zxid, end_cause(update, request));
+                    self.sessions.on_end_proposed(id, zxid, end_cause(update, request, requester, &self.cx));
                 }
                 self.cx.agreement.propose(zxid, &txn);
             }
@@ -416,11 +417,16 @@ impl Replica {
 }
 
 /// Why a request ends a session.
-fn end_cause(update: &Update, request: &Request<Proposal>) -> EndCause {
+fn end_cause(update: &Update, request: &Request<Proposal>, requester: Requester, cx: &Context) -> EndCause {
+    let marks_operators = match requester {
+        Requester::Local(..) => true,
+        Requester::Remote { server, .. } => cx.agreement.zab.features_of(server).contains(Features::EVENTS),
+    };
     match update {
         Update::Restore(_) => EndCause::BackupRestored,
         _ if request.is_by_operator => EndCause::EndedByOperator(Operator::of(&request.caller)),
-        _ => EndCause::ClosedByOwner,
+        _ if marks_operators => EndCause::ClosedByOwner,
+        _ => EndCause::ClosedAtOlderServer,
     }
 }
 

@@ -170,7 +170,7 @@ impl Sessions {
                 return false;
             }
             if let Some((id, zxid)) = expired.filter(|(_, zxid)| *zxid == cx.agreement.zab.history().last()) {
-                self.ends.on_proposed(id, zxid, self.directory.expiry_cause(id, &self.table, cx));
+                self.ends.on_expiry_proposed(id, zxid, self.directory.expiry_cause(id, &self.table, cx), &cx.tree);
             }
             self.expiry_budget.charge(bytes, last, cx);
         }

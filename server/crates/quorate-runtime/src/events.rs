@@ -23,11 +23,11 @@ use quorate_proto::v1::{ClusterEvent, Election, ListEventsResponse};
 use quorate_replica::Decision;
 use quorate_replica::decision::{EndCause, EndedSession, Operator, OperatorRequest};
 use quorate_sync::Mutex;
-use quorate_types::{Epoch, Now, Zxid};
+use quorate_types::{Epoch, Now, TenantName, Zxid};
 use quorate_zab::Decision as AgreementDecision;
 use strum::VariantNames as _;
 
-use self::ended_sessions::EndedSessions;
+use self::ended_sessions::{EndedSessions, may_be_orderly};
 use self::ensemble_events::EnsembleEvents;
 use self::observation::Observation;
 use self::session_event::{Viewer, describe_operator};
@@ -132,7 +132,7 @@ impl Events {
         if session.cause != EndCause::Unknown {
             self.count(cause);
         }
-        if !matches!(session.cause, EndCause::ClosedByOwner | EndCause::EndedByZookeeper | EndCause::Unknown) {
+        if !may_be_orderly(&session.cause) {
             tracing::info!(cause, "{}", session_event::of(&session, &Viewer::Super).text);
         }
         self.sessions.lock().add(session, now);
@@ -170,10 +170,10 @@ impl Events {
         Some(Election { epoch, age_ms: now.monotonic_ms.saturating_sub(at_ms) })
     }
 
-    /// Whether this server is sure that the txn at `zxid`, which it has applied since its start, ended no session with
-    /// ephemerals.
-    pub(crate) fn ended_no_session(&self, zxid: Zxid) -> bool {
-        self.sessions.lock().excludes(zxid)
+    /// Whether this server is sure that the txn at `zxid`, which it has applied since its start, ended no session that
+    /// held a lock in this tenant, or without one, any lock.
+    pub(crate) fn ended_no_session(&self, zxid: Zxid, tenant: Option<&TenantName>) -> bool {
+        self.sessions.lock().excludes(zxid, tenant)
     }
 }
 

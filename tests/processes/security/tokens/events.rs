@@ -46,7 +46,17 @@ async fn end_of_a_session_is_as_visible_as_the_session() {
     assert!(of_lock.contains("note: the ends of sessions are missing"), "{of_lock}");
     assert!(!of_lock.contains("ended by") && !of_lock.contains("127.0.0.1"), "{of_lock}");
 
-    operator.run("quorate tenant delete shop --yes");
+    let open_session =
+        r#"curl -sSf -H "Authorization: Bearer $QUORATE_TOKEN" --json '{"timeout_ms":6000}' $URL/v1/sessions"#;
+    neighbour.run(open_session);
+    member.run(open_session);
+    operator.run(
+        "quorate tenant suspend bank; quorate tenant delete shop --yes; quorate token revoke --subject local/nobody",
+    );
+    for text in ["its tenant was suspended", "its tenant was deleted", "to suspend the tenant bank", "to revoke tokens"]
+    {
+        wait::until(text, async || operator.run("quorate events").contains(text)).await;
+    }
     wait::until("the name to be free", async || {
         operator.run("quorate tenant create shop && echo free || true").contains("free")
     })

@@ -6,7 +6,7 @@ use quorate_runtime::monitor;
 use quorate_types::contender::Contender;
 use quorate_types::limits::HISTORY_PAGE_MAX;
 use quorate_types::{
-    Author, ChangeKind, HistoryQuery, ListedChange, LocalOp, Op, Path, ReadOp, Reply, SessionId, Zxid, path,
+    Author, ChangeKind, Event, HistoryQuery, ListedChange, LocalOp, Op, Path, ReadOp, Reply, Zxid, path,
 };
 use tonic::{Code, Status};
 
@@ -16,6 +16,32 @@ use crate::route::replica_reply;
 
 /// Maximum number of deleted contenders whose queue is read, to find out whether they held their lock.
 const READS_MAX: usize = 32;
+
+/// The deletion of a contender.
+struct Deletion<'a> {
+    change: &'a ListedChange,
+    lock: &'a str,
+    contender: Contender<'a>,
+}
+
+impl<'a> Deletion<'a> {
+    fn of(change: &'a ListedChange) -> Option<Deletion<'a>> {
+        let Event { kind, path, stat, .. } = &change.event;
+        if *kind != ChangeKind::Deleted || !stat.ephemeral_owner.is_some() {
+            return None;
+        }
+        Some(Deletion { change, lock: path::parent(path)?, contender: Contender::parse(path::name(path))? })
+    }
+
+    /// Whether this contender was ahead of `other` when that was deleted. The numbers alone do not tell: they begin
+    /// anew when the znode of an idle lock is deleted and created again.
+    fn blocked(&self, other: &Deletion<'_>) -> bool {
+        let own = &self.change.event;
+        let deleted_at = other.change.event.zxid;
+        let existed = own.stat.czxid < deleted_at && deleted_at <= own.zxid;
+        existed && self.lock == other.lock && self.contender.blocks(&other.contender)
+    }
+}
 
 /// Adds the last releases of the locks at or below `top`.
 pub(super) async fn add(
@@ -35,13 +61,11 @@ pub(super) async fn add(
         within_ms => handles.clock.now().wall_ms.saturating_sub_unsigned(within_ms),
     };
     let mut complete_since_ms = page.next_before.and(page.changes.last()).map(|oldest| oldest.time_ms);
-    // The contenders that were deleted later than the present one, and so were in the queue with it if they are older.
-    let mut later: Vec<(&str, Contender<'_>)> = Vec::new();
+    let deletions: Vec<Deletion<'_>> = page.changes.iter().filter_map(Deletion::of).collect();
     let mut reads = 0;
-    for change in page.changes.iter().take_while(|change| change.time_ms >= since_ms) {
-        let Some((lock, contender)) = deleted_contender(change) else { continue };
-        let was_waiting = later.iter().any(|(other_lock, other)| *other_lock == lock && other.blocks(&contender));
-        later.push((lock, contender));
+    for deletion in deletions.iter().take_while(|deletion| deletion.change.time_ms >= since_ms) {
+        let change = deletion.change;
+        let was_waiting = deletions.iter().any(|other| other.blocked(deletion));
         let is_wanted = request.session_id == 0 || request.session_id == change.event.stat.ephemeral_owner.0;
         let is_explained = response.events.iter().any(|end| end.session.is_some() && end.zxid == change.event.zxid.0);
         if was_waiting || is_explained || !is_wanted {
@@ -52,11 +76,11 @@ pub(super) async fn add(
             complete_since_ms = Some(change.time_ms);
             break;
         }
-        if !is_blocked_now(lock, contender, handles, call).await? {
+        if !has_living_blocker(deletion, handles, call).await? {
             // To say that no session has ended is as much as to say that one has.
-            let is_release =
-                !response.sessions_hidden && monitor::ended_no_session(handles, change.event.zxid, change.time_ms);
-            response.events.push(event(change, lock, is_release));
+            let is_release = !response.sessions_hidden
+                && monitor::ended_no_session(handles, &call.caller, change.event.zxid, change.time_ms);
+            response.events.push(event(change, deletion.lock, is_release));
         }
     }
     response.complete_since_ms =
@@ -76,36 +100,32 @@ async fn read(op: impl Into<Op>, handles: &Handles, call: &Call) -> Result<Optio
     }
 }
 
-fn deleted_contender(change: &ListedChange) -> Option<(&str, Contender<'_>)> {
-    if change.event.kind != ChangeKind::Deleted {
-        return None;
-    }
-    Some((path::parent(&change.event.path)?, Contender::parse(path::name(&change.event.path))?))
-}
-
-/// Whether a contender that blocks this one still exists.
-async fn is_blocked_now(lock: &str, contender: Contender<'_>, handles: &Handles, call: &Call) -> Result<bool, Status> {
-    let Ok(path) = Path::new_long(lock) else { return Ok(false) };
-    let op = ReadOp::Blocker { path, contender: contender.name.to_owned() };
-    let Some(Reply::Children { children, .. }) = read(LocalOp::Read { op, watch: false }, handles, call).await? else {
+/// Whether a contender that was ahead of the deleted one still exists.
+async fn has_living_blocker(deletion: &Deletion<'_>, handles: &Handles, call: &Call) -> Result<bool, Status> {
+    let Ok(lock) = Path::new_long(deletion.lock) else { return Ok(false) };
+    let op = ReadOp::Blocker { path: lock, contender: deletion.contender.name.to_owned() };
+    let Some(Reply::Children { children, stat, .. }) = read(LocalOp::Read { op, watch: false }, handles, call).await?
+    else {
         return Ok(false);
     };
-    Ok(children.iter().filter_map(|child| Contender::parse(&child.name)).any(|other| other.blocks(&contender)))
+    let is_same_lock = stat.czxid < deletion.change.event.zxid;
+    let mut contenders = children.iter().filter_map(|child| Contender::parse(&child.name));
+    Ok(is_same_lock && contenders.any(|other| other.blocks(&deletion.contender)))
 }
 
 fn event(change: &ListedChange, lock: &str, is_release: bool) -> ClusterEvent {
-    let holder = match change.event.stat.ephemeral_owner {
-        SessionId::NONE => "its holder".to_owned(),
-        session => format!("session {session}"),
-    };
+    let holder = change.event.stat.ephemeral_owner;
     let by = match &change.author {
         Some(Author::Verified(identity) | Author::Unverified(identity)) => format!(" by {}", identity.escape_debug()),
         Some(Author::Anonymous) => " by an anonymous caller".to_owned(),
         Some(Author::Expiry | Author::Server) | None => String::new(),
     };
     let (cause, text) = match is_release {
-        true => ("released", format!("the lock {lock} was released: a request{by} deleted the znode of {holder}")),
-        false => ("znode_deleted", format!("the lock {lock} was freed: the znode of {holder} was deleted{by}")),
+        true => (
+            "released",
+            format!("the lock {lock} was released or deleted: a request{by} removed the znode of session {holder}"),
+        ),
+        false => ("znode_deleted", format!("the lock {lock} was freed: the znode of session {holder} was deleted{by}")),
     };
     ClusterEvent {
         time_ms: change.time_ms,

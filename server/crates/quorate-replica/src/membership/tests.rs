@@ -47,6 +47,7 @@ const CLOSED: Tag = Tag(u64::MAX);
 struct Server {
     replica: Replica,
     answers: Vec<(Tag, Response)>,
+    decisions: Vec<crate::Decision>,
 }
 
 #[derive(Default)]
@@ -109,7 +110,7 @@ impl World {
             let mut replica = Recovery::new(config, RecoveredState::empty(), Tree::new(1)).finish(world.now);
             replica.step(Input::Disk(DiskInput::Room { bytes: u64::MAX }), world.now);
             replica.step(Input::Client(ClientInput::Open { outbox: OUTBOX, order: Order::None }), world.now);
-            world.servers.insert(*id, Server { replica, answers: Vec::new() });
+            world.servers.insert(*id, Server { replica, answers: Vec::new(), decisions: Vec::new() });
         }
         let ids = world.ids();
         for (a, b) in ids.iter().flat_map(|a| ids.iter().map(move |b| (*a, *b))).filter(|(a, b)| a != b) {
@@ -189,9 +190,11 @@ impl World {
         let server = self.servers.get_mut(&id).unwrap();
         server.replica.flush(self.now);
         let mut out = core::mem::take(server.replica.effects_mut());
-        let replies = out.outbox.drain(..).map(|(_, delivery)| match delivery {
-            Delivery::Reply { tag, response, .. } => (tag, response),
-            Delivery::Close(error) => (CLOSED, Err(error)),
+        server.decisions.append(&mut out.decisions);
+        let replies = out.outbox.drain(..).filter_map(|(_, delivery)| match delivery {
+            Delivery::Reply { tag, response, .. } => Some((tag, response)),
+            Delivery::Close(error) => Some((CLOSED, Err(error))),
+            Delivery::Session { .. } => None,
             other => panic!("{other:?}"),
         });
         server.answers.extend(replies);

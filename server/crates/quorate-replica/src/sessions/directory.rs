@@ -41,6 +41,8 @@ struct KnownClient {
     /// When the client last kept the session alive, on this server's monotonic clock. May be before its start.
     seen_ms: i64,
     source: Source,
+    /// The leader was told that this local client has no stream.
+    is_reported_streamless: bool,
 }
 
 /// What a [`SessionClient`] was made from.
@@ -63,6 +65,8 @@ impl KnownClient {
             (Source::Request(origin, _), ClientStream::Open) if origin.api != "zookeeper" && !table.is_attached(id) => {
                 ClientStream::Absent
             }
+            // A learner of an earlier release does not say so.
+            (Source::Report(_), ClientStream::Open) if self.client.api == "http" => ClientStream::Absent,
             (_, stream) => stream,
         }
     }
@@ -129,8 +133,15 @@ impl Directory {
             stream: ClientStream::Open,
         };
         let source = Source::Request(Arc::clone(origin), Arc::clone(caller));
-        self.clients.insert(id, KnownClient { client, seen_ms, source });
+        self.clients.insert(id, KnownClient { client, seen_ms, source, is_reported_streamless: false });
         if cx.agreement.is_following() {
+            self.unreported.insert(id);
+        }
+    }
+
+    /// Corrects a report that was made while the client waited for its stream to be attached.
+    pub(super) fn on_attached(&mut self, id: SessionId) {
+        if self.clients.get(&id).is_some_and(|known| known.is_reported_streamless) {
             self.unreported.insert(id);
         }
     }
@@ -155,10 +166,11 @@ impl Directory {
         }
         let knows_absent = cx.agreement.zab.features_of(cx.agreement.leader()).contains(Features::EVENTS);
         let report = |session| {
-            let known = self.clients.get(&session)?;
+            let known = self.clients.get_mut(&session)?;
             let mut client = known.client.clone();
             if knows_absent {
                 client.stream = known.stream(session, table);
+                known.is_reported_streamless = client.stream == ClientStream::Absent;
             }
             Some(ClientReport { session, idle_ms: cx.now_ms().saturating_sub_signed(known.seen_ms), client })
         };
@@ -175,7 +187,8 @@ impl Directory {
             let known = self.clients.get(&session);
             let is_later = known.is_none_or(|known| known.client.server == client.server || known.seen_ms <= seen_ms);
             if is_later && cx.pending.is_session_open(&cx.tree, session) {
-                self.clients.insert(session, KnownClient { client, seen_ms, source: Source::Report(connection) });
+                let source = Source::Report(connection);
+                self.clients.insert(session, KnownClient { client, seen_ms, source, is_reported_streamless: false });
             }
         }
     }

@@ -42,6 +42,17 @@ impl Ends {
         self.proposed.insert(id, (zxid, cause));
     }
 
+    /// `of_client` is the cause as far as the session's client shows it.
+    pub(super) fn on_expiry_proposed(&mut self, id: SessionId, zxid: Zxid, of_client: EndCause, tree: &Tree) {
+        let tenant = tree.session(id).and_then(|session| self.tenants.find(session.tenant, tree));
+        let cause = match tenant.map(|record| record.state) {
+            None | Some(TenantState::Active) => of_client,
+            Some(TenantState::Suspended) => EndCause::TenantSuspended,
+            Some(TenantState::Deleting | TenantState::Deleted) => EndCause::TenantDeleted,
+        };
+        self.on_proposed(id, zxid, cause);
+    }
+
     pub(super) fn on_state_loaded(&mut self) {
         self.proposed.clear();
     }
@@ -73,11 +84,8 @@ impl Ends {
         let if_leading = |cause| if cx.agreement.is_established_leader() { cause } else { EndCause::Unknown };
         match &txn.body {
             TxnBody::CloseSession { id, .. } => {
-                let tenant = cx.tree.session(*id).and_then(|session| self.tenants.find(session.tenant, &cx.tree));
-                let is_deleted = tenant.is_some_and(|record| record.state == TenantState::Deleting);
                 let cause = match self.proposed.remove(id) {
                     Some((proposed, cause)) if proposed == zxid => cause,
-                    _ if is_deleted => if_leading(EndCause::TenantDeleted),
                     _ => EndCause::Unknown,
                 };
                 vec![(*id, cause)]

@@ -43,6 +43,7 @@ impl Sessions {
             self.table.detach(before, outbox);
         }
         self.table.add_listener(id, outbox);
+        self.directory.on_attached(id);
         Ok(Reply::Session { id, timeout_ms })
     }
 

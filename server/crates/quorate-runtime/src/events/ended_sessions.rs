@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use quorate_proto::peer::v1::EventsQuestion;
 use quorate_proto::v1::{ClusterEvent, ListEventsResponse};
 use quorate_replica::decision::{EndCause, EndedSession, Ephemeral};
+use quorate_tree::LockRole;
 use quorate_types::{Now, TenantId, TenantName, Zxid};
 
 use super::session_event::{self, Viewer};
@@ -42,7 +43,7 @@ pub(super) struct EndedSessions {
     /// Each queue with its memory.
     by_size: BTreeSet<(usize, Key)>,
     bytes: usize,
-    /// The last evicted end of a session with ephemerals.
+    /// The last [`Queue::evicted_through`] of the queues with holdings that were removed.
     evicted_through: Zxid,
 }
 
@@ -50,7 +51,8 @@ pub(super) struct EndedSessions {
 struct Key {
     tenant: Option<(TenantId, TenantName)>,
     cause: &'static str,
-    has_ephemerals: bool,
+    /// Whether the sessions had ephemerals, besides places in the queues of locks.
+    has_holdings: bool,
     /// Only a list with a filter has these sessions.
     is_routine: bool,
 }
@@ -62,6 +64,8 @@ struct Queue {
     bytes: usize,
     /// The last burst of evicted entries, and the arrival of the last one.
     evicted: Option<(u64, Omitted)>,
+    /// The txn of the last evicted entry.
+    evicted_through: Zxid,
 }
 
 /// Sessions that are only counted.
@@ -74,63 +78,66 @@ struct Omitted {
 
 impl EndedSessions {
     pub(super) fn add(&mut self, session: EndedSession, now: Now) {
-        let has_ephemerals = session.ephemeral_count > 0;
-        let is_routine = match session.cause {
-            EndCause::ClosedByOwner | EndCause::EndedByZookeeper => !has_ephemerals,
-            // The leader lists the session with its cause.
-            EndCause::Unknown => true,
-            _ => false,
-        };
-        let key = Key { tenant: session.tenant.clone(), cause: (&session.cause).into(), has_ephemerals, is_routine };
+        let waits = session.ephemerals.iter().filter(|ephemeral| is_waiter(ephemeral)).count();
+        let has_holdings = session.ephemeral_count as usize > waits;
+        // If the cause is unknown here, the leader lists the session.
+        let is_routine = session.cause == EndCause::Unknown || may_be_orderly(&session.cause) && !has_holdings;
+        let key = Key { tenant: session.tenant.clone(), cause: (&session.cause).into(), has_holdings, is_routine };
         self.change(&key, |queue| {
             queue.bytes += bytes_of(&session);
             queue.entries.push_back((now.monotonic_ms, session));
         });
         while self.queues.get(&key).is_some_and(|queue| queue.bytes > QUEUE_BYTES_MAX && queue.entries.len() > 1) {
-            self.evict(&key);
+            self.change(&key, Queue::evict_oldest);
         }
         while self.bytes > BYTES_MAX
             && let Some((_, largest)) = self.by_size.last().cloned()
         {
-            self.evict(&largest);
-        }
-    }
-
-    fn evict(&mut self, key: &Key) {
-        let zxid = self.change(key, Queue::evict_oldest);
-        if key.has_ephemerals {
-            self.evicted_through = self.evicted_through.max(zxid);
+            self.change(&largest, Queue::evict_oldest);
         }
     }
 
     /// Changes a queue, and keeps the sizes up to date.
-    fn change<T>(&mut self, key: &Key, change: impl FnOnce(&mut Queue) -> T) -> T {
+    fn change(&mut self, key: &Key, change: impl FnOnce(&mut Queue)) {
         let queue = self.queues.entry(key.clone()).or_default();
         if self.by_size.remove(&(queue.bytes, key.clone())) {
             self.bytes -= QUEUE_BYTES + queue.bytes;
         }
-        let result = change(queue);
+        change(queue);
         if queue.entries.is_empty() {
+            if key.has_holdings {
+                self.evicted_through = self.evicted_through.max(queue.evicted_through);
+            }
             self.queues.remove(key);
         } else {
             self.by_size.insert((queue.bytes, key.clone()));
             self.bytes += QUEUE_BYTES + queue.bytes;
         }
-        result
     }
 
-    /// Whether the txn at `zxid` is certainly none of the added ends of sessions with ephemerals.
-    pub(super) fn excludes(&self, zxid: Zxid) -> bool {
-        let has_it = |queue: &Queue| queue.entries.binary_search_by_key(&zxid, |(_, session)| session.zxid).is_ok();
-        zxid > self.evicted_through && !self.queues.values().any(has_it)
+    /// Whether the txn at `zxid` is certainly none of the added ends of sessions with holdings. With a `tenant`, the
+    /// sessions of other tenants do not matter.
+    pub(super) fn excludes(&self, zxid: Zxid, tenant: Option<&TenantName>) -> bool {
+        let matters = |key: &Key| {
+            let is_of_other = key.tenant.as_ref().zip(tenant).is_some_and(|((_, name), own)| name != own);
+            key.has_holdings && !is_of_other
+        };
+        let may_have_it = |queue: &Queue| {
+            zxid <= queue.evicted_through
+                || queue.entries.binary_search_by_key(&zxid, |(_, session)| session.zxid).is_ok()
+        };
+        zxid > self.evicted_through && !self.queues.iter().any(|(key, queue)| matters(key) && may_have_it(queue))
     }
 
     /// Lists the sessions that have ended since a monotonic time.
     pub(super) fn list(&self, question: &EventsQuestion, viewer: &Viewer, since_ms: u64) -> ListEventsResponse {
         let has_filter = question.session_id != 0 || !question.path.is_empty();
         let matches = |session: &EndedSession| {
+            // Clients that poll a lock give up their places all the time.
+            let is_news = |ephemeral: &Ephemeral| !is_waiter(ephemeral) || !may_be_orderly(&session.cause);
+            let is_wanted = |ephemeral: &Ephemeral| is_news(ephemeral) && viewer.sees_below(ephemeral, &question.path);
             (question.session_id == 0 || question.session_id == session.id.0)
-                && (question.path.is_empty() || viewer.sees_ephemeral_below(session, &question.path))
+                && (question.path.is_empty() || session.ephemerals.iter().any(is_wanted))
         };
         let mut omitted: BTreeMap<&str, Omitted> = BTreeMap::new();
         let mut omit = |cause, more: Omitted| {
@@ -139,7 +146,12 @@ impl EndedSessions {
         // Each with its rank in its queue: the queues take turns, so that a long one hides no other.
         let mut found = Vec::new();
         for (key, queue) in &self.queues {
-            if !viewer.sees_tenant(key.tenant.as_ref()) || key.is_routine && !has_filter {
+            let is_skipped = match question.session_id {
+                0 if has_filter => key.is_routine && !key.has_holdings,
+                0 => key.is_routine,
+                _ => false,
+            };
+            if is_skipped || !viewer.sees_tenant(key.tenant.as_ref()) {
                 continue;
             }
             if let Some((at_ms, evicted)) = queue.evicted
@@ -149,13 +161,13 @@ impl EndedSessions {
             }
             let recent = queue.entries.iter().rev().take_while(|(at_ms, _)| *at_ms >= since_ms);
             let sessions = recent.map(|(_, session)| session).filter(|session| matches(session));
-            found.extend(sessions.enumerate().map(|(rank, session)| (if has_filter { 0 } else { rank }, session)));
+            found.extend(sessions.enumerate());
         }
         found.sort_by_key(|(rank, session)| (*rank, Reverse(session.zxid)));
         let mut listed = Vec::new();
         let mut bytes = 0;
         for (rank, session) in found {
-            if rank < LISTED_OF_QUEUE_MAX && listed.len() < LISTED_MAX && bytes < LISTED_BYTES_MAX {
+            if (has_filter || rank < LISTED_OF_QUEUE_MAX) && listed.len() < LISTED_MAX && bytes < LISTED_BYTES_MAX {
                 bytes += bytes_of(session);
                 listed.push(session);
             } else {
@@ -175,8 +187,7 @@ impl EndedSessions {
 }
 
 impl Queue {
-    /// Returns the zxid of the evicted end.
-    fn evict_oldest(&mut self) -> Zxid {
+    fn evict_oldest(&mut self) {
         let (at_ms, session) = self.entries.pop_front().expect("empty queues are removed");
         self.bytes -= bytes_of(&session);
         let mut evicted = Omitted::of(&session);
@@ -189,7 +200,7 @@ impl Queue {
         if self.entries.capacity() > 2 * self.entries.len() {
             self.entries.shrink_to_fit();
         }
-        session.zxid
+        self.evicted_through = session.zxid;
     }
 }
 
@@ -210,6 +221,18 @@ impl Omitted {
         let text = format!("more sessions ended with the cause {cause}");
         ClusterEvent { time_ms, first_time_ms, count, kind, cause: cause.to_owned(), text, ..ClusterEvent::default() }
     }
+}
+
+/// Whether the owner may have closed the session itself.
+pub(super) fn may_be_orderly(cause: &EndCause) -> bool {
+    matches!(
+        cause,
+        EndCause::ClosedByOwner | EndCause::ClosedAtOlderServer | EndCause::EndedByZookeeper | EndCause::Unknown
+    )
+}
+
+fn is_waiter(ephemeral: &Ephemeral) -> bool {
+    ephemeral.role == Some(LockRole::Waiter)
 }
 
 fn bytes_of(session: &EndedSession) -> usize {

@@ -36,12 +36,8 @@ impl Viewer {
     }
 
     /// `top` is in the viewer's own paths.
-    pub(super) fn sees_ephemeral_below(&self, session: &EndedSession, top: &str) -> bool {
-        session
-            .ephemerals
-            .iter()
-            .filter_map(|ephemeral| self.path_of(ephemeral))
-            .any(|own| path::is_at_or_below(own, top))
+    pub(super) fn sees_below(&self, ephemeral: &Ephemeral, top: &str) -> bool {
+        self.path_of(ephemeral).is_some_and(|own| path::is_at_or_below(own, top))
     }
 
     fn path_of<'a>(&self, ephemeral: &'a Ephemeral) -> Option<&'a str> {
@@ -113,6 +109,9 @@ fn predicate(session: &EndedSession) -> String {
     match &session.cause {
         EndCause::ClosedByOwner => "was closed by its owner".to_owned(),
         EndCause::EndedByOperator(operator) => format!("was ended by {}", describe_operator(operator)),
+        EndCause::ClosedAtOlderServer => {
+            "was closed by its owner or an operator, at a server of an older release".to_owned()
+        }
         EndCause::ExpiredDisconnected => expired("its connection had closed"),
         EndCause::ExpiredSilent => expired("its connection was open, but silent"),
         EndCause::ExpiredUnrenewed => expired("its client, which keeps no stream open, sent no keep-alive"),
@@ -120,7 +119,8 @@ fn predicate(session: &EndedSession) -> String {
             expired("the leader had lost the client's server, and the client reached no other")
         }
         EndCause::ExpiredUnheard => expired("this leader never heard from its client"),
-        EndCause::TenantDeleted => "ended because its tenant was deleted".to_owned(),
+        EndCause::TenantSuspended => expired("its tenant was suspended"),
+        EndCause::TenantDeleted => expired("its tenant was deleted"),
         EndCause::BackupRestored => "ended because a backup was restored".to_owned(),
         EndCause::EndedByZookeeper => "was closed or expired by ZooKeeper".to_owned(),
         EndCause::Unknown => "ended; only the leader of that time knew why, and it has not reported it".to_owned(),

@@ -40,19 +40,23 @@ fn join(events: &Events, epoch: u32, now: Now) {
     events.record(Decision::Agreement(joined), now);
 }
 
-/// Ends the session `number`, which holds the lock `/jobs` of its tenant.
-fn expire(events: &Events, number: u64, (tenant, id): (&str, u64)) {
+fn expire(events: &Events, number: u64, tenant: (&str, u64)) {
+    end(events, number, tenant, EndCause::ExpiredSilent, LockRole::Holder);
+}
+
+/// Ends the session `number`, which contends for the lock `/jobs` of its tenant.
+fn end(events: &Events, number: u64, (tenant, id): (&str, u64), cause: EndCause, role: LockRole) {
     let path = format!("/tenants/{tenant}/jobs/lock-{number:010}");
     let session = EndedSession {
         id: SessionId(number),
         zxid: Zxid(number),
         time_ms: number.cast_signed(),
-        cause: EndCause::ExpiredSilent,
+        cause,
         timeout_ms: 4_000,
         tenant: Some((TenantId(Zxid(id)), TenantName::new(tenant).unwrap())),
         client: None,
         ephemeral_count: 1,
-        ephemerals: vec![Ephemeral { path, role: Some(LockRole::Holder), is_in_tenant: true }],
+        ephemerals: vec![Ephemeral { path, role: Some(role), is_in_tenant: true }],
     };
     events.record(Decision::SessionEnded(Box::new(session)), at(number));
 }
@@ -98,8 +102,21 @@ fn mass_expiry_is_counted_and_hides_no_other_tenant() {
     assert_eq!(texts(&events, &of_tenant("bank", 7)).len(), 1);
     let of_lock = events.list(&EventsQuestion { path: "/jobs".to_owned(), ..of_tenant("shop", 8) }, at(u64::MAX));
     assert_eq!((of_lock.events.len(), of_lock.complete_since_ms), (100, Some(99_901)));
-    assert!(!events.ended_no_session(Zxid(2)), "an evicted end may have had this zxid");
-    assert!(!events.ended_no_session(Zxid(100_001)) && events.ended_no_session(Zxid(100_002)));
+    assert!(!events.ended_no_session(Zxid(2), None), "an evicted end may have had this zxid");
+    assert!(events.ended_no_session(Zxid(2), Some(&TenantName::new("bank").unwrap())), "but none of this tenant");
+    assert!(!events.ended_no_session(Zxid(100_001), None) && events.ended_no_session(Zxid(100_002), None));
+}
+
+#[test]
+fn orderly_closes_hide_no_expiry_of_the_same_lock() {
+    let events = new_events();
+    expire(&events, 1, ("shop", 8));
+    for number in 2..2_000 {
+        let role = if number % 2 == 0 { LockRole::Waiter } else { LockRole::Holder };
+        end(&events, number, ("shop", 8), EndCause::ClosedByOwner, role);
+    }
+    let listed = texts(&events, &EventsQuestion { path: "/jobs".to_owned(), ..of_tenant("shop", 8) });
+    assert!(listed[0].contains("expired") && listed.iter().all(|text| text.contains("held the lock")), "{listed:?}");
 }
 
 #[test]

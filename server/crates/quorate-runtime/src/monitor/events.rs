@@ -64,15 +64,20 @@ pub async fn events(
     }
     all.sources.sort_by_key(|source| source.server_id);
     all.events = without_duplicate_ends(all.events);
+    // The leader may know the cause of these, but has left them out.
+    if let Some(since_ms) = all.complete_since_ms.filter(|_| request.session_id == 0) {
+        all.events.retain(|event| event.time_ms > since_ms || event.cause != <&str>::from(EndCause::Unknown));
+    }
     // The sort is stable, so the events of one server and millisecond keep their order.
     all.events.sort_by_key(|event| event.time_ms);
     Some(all)
 }
 
-/// Whether this server is sure that the txn with this zxid and time ended no session that had ephemerals.
-pub fn ended_no_session(handles: &Handles, zxid: Zxid, time_ms: i64) -> bool {
+/// Whether this server is sure that the txn with this zxid and time ended no session that held a lock of the
+/// caller.
+pub fn ended_no_session(handles: &Handles, caller: &Caller, zxid: Zxid, time_ms: i64) -> bool {
     let started_ms = handles.clock.now().wall_ms.saturating_sub_unsigned(handles.clock.uptime_ms());
-    time_ms >= started_ms && handles.events.ended_no_session(zxid)
+    time_ms >= started_ms && handles.events.ended_no_session(zxid, caller.tenant.as_ref())
 }
 
 /// The sessions that the caller would get in the list of sessions.

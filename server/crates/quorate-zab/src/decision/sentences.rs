@@ -28,7 +28,7 @@ impl Display for Decision {
             Decision::CanceledHandover { target, cause } => {
                 write!(f, "still leads: server {target} was not ready to take over. The handover began because {cause}")
             }
-            Decision::DroppedLearner { learner, cause } => write!(f, "dropped learner {learner}: {cause}"),
+            Decision::DroppedLearner { learner, cause } => write!(f, "dropped server {learner}: {cause}"),
             Decision::Truncated { leader, after, last } => write!(
                 f,
                 "truncated its log from zxid {last} back to {after}: leader {leader} lacks these txns, so they were \

@@ -4,6 +4,7 @@ use quorate_types::{ClientStream, ListedSession, LocalOp, Precondition, SessionI
 
 use super::tenants::{transfer_leadership, world_where_two_lacks};
 use super::*;
+use crate::decision::{Decision, EndCause};
 
 const SECRET: SessionSecret = SessionSecret([7; 16]);
 
@@ -185,4 +186,43 @@ fn claims_without_rights_keep_no_session_unless_the_leader_is_older() {
         });
         assert_eq!(answers, expected);
     }
+}
+
+/// The causes with which the leader has reported the ends of sessions.
+fn end_causes(world: &mut World) -> Vec<EndCause> {
+    let leader = world.leader();
+    let cause = |decision| if let Decision::SessionEnded(session) = decision { Some(session.cause) } else { None };
+    core::mem::take(&mut world.servers.get_mut(&leader).unwrap().decisions).into_iter().filter_map(cause).collect()
+}
+
+#[test]
+fn client_that_was_reported_before_it_was_attached_has_a_stream() {
+    for (attaches, cause) in [(false, EndCause::ExpiredUnrenewed), (true, EndCause::ExpiredSilent)] {
+        let mut world = World::new(&[]);
+        let follower = world.follower();
+        let id = open_session(&mut world, follower, 1);
+        if attaches {
+            let attach = Request::new(LocalOp::AttachSession { exclusive: false }, Arc::new(Caller::anonymous()));
+            let request = Request { session: Some((id, SECRET)), ..attach };
+            world.step(follower, Input::Client(ClientInput::Request { outbox: OUTBOX, tag: Tag(1_000), request }));
+        }
+        world.advance(62_000);
+        assert_eq!(end_causes(&mut world), [cause]);
+    }
+}
+
+#[test]
+fn older_learner_does_not_say_who_has_closed_a_session() {
+    let mut world = world_where_two_lacks(Features::EVENTS, ONE);
+    for server in [TWO, THREE] {
+        let session = Some((open_session(&mut world, server, 1), SECRET));
+        let request = Request { session, ..Request::new(Update::CloseSession, Arc::new(Caller::anonymous())) };
+        world.step(server, Input::Client(ClientInput::Request { outbox: OUTBOX, tag: Tag(1_000), request }));
+        world.settle();
+    }
+    let id = open_session(&mut world, THREE, 1);
+    world.request(THREE, Op::EndSession(id));
+    let causes = end_causes(&mut world);
+    assert_eq!(causes[..2], [EndCause::ClosedAtOlderServer, EndCause::ClosedByOwner]);
+    assert!(matches!(causes[2], EndCause::EndedByOperator(_)), "{causes:?}");
 }

@@ -28,7 +28,8 @@ const SCENARIOS: &[(&str, Scenario)] = &[
     ("bad_record", || on_connection(ONE, repeated_record)),
     ("invalid_message", || on_connection(THREE, repeated_record)),
     ("diverged", learner_has_another_record),
-    ("snapshot_not_sent", snapshot_fails),
+    ("snapshot_not_sent", || snapshot_fails(THREE)),
+    ("snapshot_not_received", || snapshot_fails(ONE)),
     ("learner_stuck", disk_of_a_follower_hangs),
     ("disk_hung", disk_hangs_before_the_promise),
     ("synchronization_stalled", disk_hangs_before_the_marker),
@@ -121,7 +122,7 @@ fn learner_has_another_record() -> Vec<Decision> {
     decisions_on(&world, THREE, 0, [connected].into_iter().chain(messages))
 }
 
-fn snapshot_fails() -> Vec<Decision> {
+fn snapshot_fails(on: ServerId) -> Vec<Decision> {
     let mut world = serving();
     crash(&mut world, &[ONE]);
     for _ in 0..2 {
@@ -130,8 +131,8 @@ fn snapshot_fails() -> Vec<Decision> {
         compact(&mut world, THREE);
     }
     world.start(ONE);
-    assert!(world.run_until(SETTLE_MS, |world| event_count(world, "snapshot sent") > 0));
-    decisions_on(&world, THREE, 0, [Input::SnapshotFailed(connection_of_one(&world).unwrap())])
+    assert!(world.run_until(SETTLE_MS, |world| event_count(world, "snapshot requested") > 0));
+    decisions_on(&world, on, 0, [Input::SnapshotFailed(connection_of_one(&world).unwrap())])
 }
 
 fn disk_of_a_follower_hangs() -> Vec<Decision> {
