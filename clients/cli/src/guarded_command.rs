@@ -131,8 +131,8 @@ impl GuardedCommand {
         }
     }
 
-    /// Says that a holder without a command has given up `what`. Call it after the release, which a blocked message must
-    /// not delay.
+    /// Says that a holder without a command has given up `what`. Call it after the release, which a blocked message
+    /// must not delay.
     pub(crate) fn report_release(&self, what: &str, outcome: &Result<Outcome, Failure>) {
         if self.command.is_empty() && matches!(outcome, Ok(Outcome::Done { .. })) {
             print_message(format_args!("interrupted: gave up {what}"));
@@ -228,7 +228,10 @@ impl GuardedCommand {
                 biased;
                 Some(is_renewed) = OptionFuture::from(lease.as_mut().map(Lease::renew)) => match is_renewed {
                     true => child.signal(supervisor::RENEW),
-                    false => break format!("no server has confirmed the session in time (--no-overlap): {}", session.explain_silence()),
+                    false => {
+                        let why = session.explain_silence();
+                        break format!("no server has confirmed the session in time (--no-overlap): {why}");
+                    }
                 },
                 code = child.wait() => return Ok(Outcome::Done { code: code?, is_interrupted }),
                 signal = signals.next() => {

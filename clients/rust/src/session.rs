@@ -323,8 +323,8 @@ impl Pace {
     const EAGER: Pace = Pace { keep_alives: 10, stalls: 4 };
 }
 
-/// Records that the session lives at least for its timeout after `sent_at`. The reply to a later keep-alive may have come
-/// first, on another connection.
+/// Records that the session lives at least for its timeout after `sent_at`. The reply to a later keep-alive may have
+/// come first, on another connection.
 fn confirm(session: &SessionChannel, alive_until: &watch::Sender<Instant>, sent_at: Instant, timeout: Duration) {
     // After a suspension of the machine, the reply can come before any timer has noticed the loss.
     if *alive_until.borrow() <= clock::now() {

@@ -71,7 +71,10 @@ export function timeline(signal) {
   return element;
 }
 
-/** Why the last holders lost the lock at `path`; nothing if there were none. @param {string} path @param {AbortSignal} signal */
+/**
+ * Why the last holders lost the lock at `path`; nothing if there were none.
+ * @param {string} path @param {AbortSignal} signal
+ */
 export async function lastHolders(path, signal) {
   const answer = await readEvents({ path }, signal);
   const events = answer?.events.filter(({ lock, session }) => lock === path || session?.held_locks.includes(path));

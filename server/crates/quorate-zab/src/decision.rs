@@ -1,8 +1,8 @@
 //! `Decision`: a change of roles or of the log that agreement has decided, with its cause and the evidence.
 //!
 //! Decisions explain the protocol to operators and tests. Agreement never reads them back, and makes none for an
-//! ordinary request. The enums of causes list every way in which a server loses its leader, its leadership or a learner.
-//! Their variants, in snake case, are the names that operators see in events, metrics and the manual.
+//! ordinary request. The enums of causes list every way in which a server loses its leader, its leadership or a
+//! learner. Their variants, in snake case, are the names that operators see in events, metrics and the manual.
 
 mod sentences;
 

@@ -78,8 +78,8 @@ async fn strict_stalled_readers_of_a_full_server_delay_no_other_client() {
     for path in &paths {
         stage.client.set(path, value.clone()).await.unwrap();
     }
-    // On a busy machine, the pool's clock lags, and some readers count as stalled only after the shortage has ended. They
-    // stay, but their values fit into the pool.
+    // On a busy machine, the pool's clock lags, and some readers count as stalled only after the shortage has ended.
+    // They stay, but their values fit into the pool.
     let spared_max = sized(server.rest().metric("quorate_pool_size_bytes").await / LARGE_BYTES as u64, 0);
     wait::until("the end of the stalled readers", async || {
         let closed = server.rest().metric(CLOSED_AS_STALLED).await;

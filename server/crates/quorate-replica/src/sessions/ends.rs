@@ -1,8 +1,8 @@
 //! `Ends`: the reports of sessions that end, for operators.
 //!
 //! The leader notes the cause when it proposes the end. The report is made when that txn is applied, so a proposal that
-//! is lost with its leader reports nothing. The other servers report, without a cause, the sessions that had ephemerals:
-//! then operators still learn who held a lock after that leader has restarted.
+//! is lost with its leader reports nothing. The other servers report, without a cause, the sessions that had
+//! ephemerals: then operators still learn who held a lock after that leader has restarted.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;

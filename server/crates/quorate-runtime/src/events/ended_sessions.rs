@@ -2,8 +2,8 @@
 //!
 //! Each tenant has a queue of its own for each cause, so that neither the sessions of another tenant nor orderly closes
 //! push out an expiry. Only if all queues together are too large does one lose an entry because of others, and then it
-//! is the largest. Evicted entries are still counted: after 100,000 expiries, an operator sees ten and the number of the
-//! rest.
+//! is the largest. Evicted entries are still counted: after 100,000 expiries, an operator sees ten and the number of
+//! the rest.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

@@ -1,8 +1,8 @@
 //! `EnsembleEvents`: the recent events of the ensemble that this server has seen.
 //!
-//! A flapping link causes the same few events again and again, and would push an election out of a plain ring buffer. So
-//! each cause and peer has a queue of its own, and a full queue evicts from the epoch that has the most events in it.
-//! A burst is folded: a link that flaps 40 times in one epoch leaves three events of each cause, the last with the
+//! A flapping link causes the same few events again and again, and would push an election out of a plain ring buffer.
+//! So each cause and peer has a queue of its own, and a full queue evicts from the epoch that has the most events in
+//! it. A burst is folded: a link that flaps 40 times in one epoch leaves three events of each cause, the last with the
 //! count 38.
 
 use std::collections::BTreeMap;
