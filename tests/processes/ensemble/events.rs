@@ -239,7 +239,10 @@ async fn mass_expiry_floods_neither_the_log_nor_the_timeline() {
     let server = Server::start();
     let client = client_of(&server);
     let open = |_| client.open_raw(Duration::from_secs(1));
-    stream::iter(0..SESSIONS).map(open).buffer_unordered(100).for_each(async |opened| drop(opened.unwrap())).await;
+    let mut sessions = stream::iter(0..SESSIONS).map(open).buffer_unordered(100);
+    while let Some(opened) = sessions.next().await {
+        opened.unwrap();
+    }
     wait::until("all sessions to expire", async || client.sessions().await.unwrap().total == 0).await;
     let summary = wait_for_event(&server, "", Some(1), "expired_unheard").await;
     let timeline = run(&server, &["events"]);

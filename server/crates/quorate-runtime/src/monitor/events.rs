@@ -65,7 +65,9 @@ pub async fn events(
     all.sources.sort_by_key(|source| source.server_id);
     all.events = without_duplicate_ends(all.events);
     // The leader may know the cause of these, but has left them out.
-    if let Some(since_ms) = all.complete_since_ms.filter(|_| request.session_id == 0) {
+    if request.session_id == 0
+        && let Some(since_ms) = all.complete_since_ms
+    {
         all.events.retain(|event| event.time_ms > since_ms || event.cause != <&str>::from(EndCause::Unknown));
     }
     // The sort is stable, so the events of one server and millisecond keep their order.
