@@ -74,7 +74,7 @@ async fn zookeeper_with_kerberos_is_followed_and_taken_over() {
     wait_for_status(&server, "export the keytab again").await;
     tokio::time::sleep(Duration::from_secs(5)).await;
     std::fs::copy(realm.path("quorum.keytab"), realm.path("old.keytab")).unwrap();
-    wait_for_status(&server, "of which 0 bypass Quorate").await;
+    wait_for_status(&server, " ms behind").await;
 
     let address = server.address("zookeeper");
     let mut client = Renewal::start(&realm, address, &[]);
