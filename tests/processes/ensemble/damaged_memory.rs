@@ -26,6 +26,7 @@ async fn wait_for_repair(rest: &RestClient) {
         metrics.is_ok_and(|metrics| String::from_utf8_lossy(&metrics.body).contains("quorate_state_repairs_total 1\n"))
     };
     wait::until("a repair", is_repaired).await;
+    assert_eq!(rest.metric("quorate_events_total{cause=\"started_after_repair\"}").await, 1);
 }
 
 /// Damages one of these servers, and sets the damaged znode to `overwrite`, if there is one.

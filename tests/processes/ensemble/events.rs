@@ -2,16 +2,17 @@
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{Child, Stdio};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
 use quorate_client::CreateMode;
-use quorate_client::recipes::Lock;
-use quorate_tests::harness::{Ensemble, Server, WAIT_MAX, quorate_command, wait};
+use quorate_client::recipes::{Lock, Semaphore};
+use quorate_tests::harness::{Ensemble, Link, Server, WAIT_MAX, Wan, enter_own_network, quorate_command, wait};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
-use super::{client, client_of, start_impatient};
+use super::{client, client_of, options_on, start_impatient};
 
 fn run(server: &Server, arguments: &[&str]) -> String {
     let output = quorate_command().args(["--server", server.address("grpc")]).args(arguments).output().unwrap();
@@ -70,6 +71,17 @@ async fn crash_of_the_leader_is_explained_also_without_a_quorum() {
     assert!(timeline.contains(&format!("server {first}  left leader {leader}: ")), "{timeline}");
     assert!(timeline.contains(&format!("note: server {second} has not answered")), "{timeline}");
     assert!(timeline.contains(&format!("note: server {first} started ")), "{timeline}");
+}
+
+/// The other tests have proxies between the servers, which accept every connection.
+#[tokio::test]
+async fn dead_server_is_told_from_a_broken_link() {
+    let Some(()) = enter_own_network(vec![()], 1) else { return };
+    let mut ensemble = Ensemble::start_with(options_on(&Arc::new(Wan::new(3, Link::LAN))));
+    ensemble.wait_until_converged().await;
+    wait_for_all_links(ensemble.server(1)).await;
+    ensemble.kill(2);
+    assert_eq!(wait_for_event(ensemble.server(1), "", Some(1), "peer_not_running").await["peer_id"], 2);
 }
 
 #[tokio::test]
@@ -212,6 +224,37 @@ async fn waiter_that_gives_up_frees_no_lock() {
     let [_, released, _] = listed.lines().collect::<Vec<_>>()[..] else { panic!("{listed}") };
     assert!(released.ends_with(&format!("a request removed the znode of session {:#x}", holder.id())), "{listed}");
     assert!(run(&server, &["events", "--session", &waiter_id]).contains("by its owner. It waited for the lock /lock"));
+}
+
+#[tokio::test]
+async fn waiters_of_a_semaphore_hold_no_lock() {
+    let server = Server::start();
+    let client = client_of(&server);
+    let holder = client.open_session(WAIT_MAX).await.unwrap();
+    let waiter = client.open_session(WAIT_MAX).await.unwrap();
+    // An ordinary lock with the same name as the queue of a semaphore.
+    Lock::new(&holder, "/app/locks").acquire().await.unwrap().release().await.unwrap();
+    let _permit = Semaphore::new(&holder, "/app/slots", 1).acquire().await.unwrap();
+    let semaphore = Semaphore::new(&waiter, "/app/slots", 1);
+    let _waiting = tokio::spawn(async move { semaphore.acquire().await });
+    let has_lease = async || client.exists("/app/slots/leases").await.unwrap().stat.unwrap().num_children == 2;
+    wait::until("the waiter's lease", has_lease).await;
+    // This is how kazoo waits for a semaphore.
+    waiter.create("/app/pool-__lock__", "").await.unwrap();
+    let contend = || waiter.create("/app/pool-__lock__/1f__lock__", "").mode(CreateMode::EphemeralSequential);
+    waiter.delete(contend().await.unwrap().path).await.unwrap();
+    contend().await.unwrap();
+
+    client.end_session(waiter.id()).await.unwrap();
+    client.end_session(holder.id()).await.unwrap();
+    let listed = run(&server, &["events", "--path", "/app"]);
+    let [_, released, waited, held, _] = listed.lines().collect::<Vec<_>>()[..] else { panic!("{listed}") };
+    assert!(released.contains("the lock /app/locks was released"), "{listed}");
+    assert!(
+        waited.ends_with("It waited for the semaphore /app/pool, and waited for the semaphore /app/slots"),
+        "{listed}"
+    );
+    assert!(held.ends_with("It held a permit of the semaphore /app/slots"), "{listed}");
 }
 
 #[tokio::test]

@@ -66,7 +66,7 @@ pub struct EndedSession {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Ephemeral {
     pub path: String,
-    /// `None` unless the znode is a contender for a lock.
+    /// `None` unless the znode is a contender for a lock, or belongs to a semaphore.
     pub role: Option<LockRole>,
     /// Whether the znode belonged to a tenant, whose paths other callers must not see.
     pub is_in_tenant: bool,

@@ -1,4 +1,4 @@
-//! `LockRole`: whether a contender holds its lock.
+//! `LockRole`: whether a znode holds a lock or a permit of a semaphore, or waits for one.
 
 use quorate_types::contender::Contender;
 use quorate_types::path;
@@ -11,6 +11,8 @@ pub enum LockRole {
     Waiter,
     /// The queue is too long to search.
     Undetermined,
+    PermitHolder,
+    PermitWaiter,
 }
 
 impl Tree {

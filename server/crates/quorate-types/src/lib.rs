@@ -38,6 +38,7 @@ pub mod request;
 pub mod restore;
 pub mod scopes;
 pub mod search;
+pub mod semaphore;
 pub mod session_list;
 pub mod size;
 pub mod stat;

@@ -114,6 +114,8 @@ async fn copy_is_exact_and_refusals_say_what_to_do() {
     direct.call(Request::CloseSession).await;
     fleet.wait_until_ready().await;
     assert!(client.exists("/loaded/member").await.unwrap().stat.is_none());
+    let ended = fleet.output(&["events", "--path", "/loaded/member"]).await;
+    assert!(ended.contains(&format!("session {:#x} was closed or expired by ZooKeeper", direct.id())), "{ended}");
 
     // Following stops at a znode that Quorate cannot store, and continues when it is gone.
     let mut relayed = Session::open(fleet.relay_address(0)).await;

@@ -6,7 +6,7 @@ use quorate_runtime::monitor;
 use quorate_types::contender::Contender;
 use quorate_types::limits::HISTORY_PAGE_MAX;
 use quorate_types::{
-    Author, ChangeKind, Event, HistoryQuery, ListedChange, LocalOp, Op, Path, ReadOp, Reply, Zxid, path,
+    Author, ChangeKind, Event, HistoryQuery, ListedChange, LocalOp, Op, Path, ReadOp, Reply, Zxid, path, semaphore,
 };
 use tonic::{Code, Status};
 
@@ -41,6 +41,15 @@ impl<'a> Deletion<'a> {
         let existed = own.stat.czxid < deleted_at && deleted_at <= own.zxid;
         existed && self.lock == other.lock && self.contender.blocks(&other.contender)
     }
+
+    /// Whether the lock is the inner one of a semaphore, which each waiter releases when it gets its permit.
+    fn is_in_semaphore(&self, changes: &[ListedChange]) -> bool {
+        let owner = self.change.event.stat.ephemeral_owner;
+        let is_own_lease = |ListedChange { event, .. }: &ListedChange| {
+            event.stat.ephemeral_owner == owner && semaphore::is_lease_of(self.lock, &event.path)
+        };
+        semaphore::of_kazoo_lock(self.lock).is_some() || changes.iter().any(is_own_lease)
+    }
 }
 
 /// Adds the last releases of the locks at or below `top`.
@@ -68,7 +77,7 @@ pub(super) async fn add(
         let was_waiting = deletions.iter().any(|other| other.blocked(deletion));
         let is_wanted = request.session_id == 0 || request.session_id == change.event.stat.ephemeral_owner.0;
         let is_explained = response.events.iter().any(|end| end.session.is_some() && end.zxid == change.event.zxid.0);
-        if was_waiting || is_explained || !is_wanted {
+        if was_waiting || is_explained || !is_wanted || deletion.is_in_semaphore(&page.changes) {
             continue;
         }
         reads += 1;

@@ -14,7 +14,7 @@ use alloc::vec::Vec;
 use quorate_tree::{LockRole, TenantRecord, Tenants, Tree};
 use quorate_types::limits::LISTED_EPHEMERALS_MAX;
 use quorate_types::takeover::FollowedChange;
-use quorate_types::{SessionId, TakeoverStep, TenantId, TenantName, TenantState, Txn, TxnBody, Zxid};
+use quorate_types::{SessionId, TakeoverStep, TenantId, TenantName, TenantState, Txn, TxnBody, Zxid, path, semaphore};
 
 use super::directory::Directory;
 use crate::context::Context;
@@ -133,13 +133,33 @@ fn named_ephemerals(id: SessionId, tree: &Tree) -> Vec<Ephemeral> {
     };
     let mut ephemerals: Vec<Ephemeral> =
         tree.some_ephemerals(id, LISTED_EPHEMERALS_MAX).into_iter().map(describe).collect();
+    mark_semaphores(&mut ephemerals);
     ephemerals.sort_by_key(|ephemeral| match ephemeral.role {
-        Some(LockRole::Holder) => 0,
+        Some(LockRole::Holder | LockRole::PermitHolder) => 0,
         Some(LockRole::Undetermined) => 1,
         None => 2,
-        Some(LockRole::Waiter) => 3,
+        Some(LockRole::Waiter | LockRole::PermitWaiter) => 3,
     });
     ephemerals.truncate(NAMED_MAX);
     ephemerals.shrink_to_fit();
     ephemerals
+}
+
+/// A session that holds the inner lock of a semaphore only waits for a permit, with its last lease.
+fn mark_semaphores(ephemerals: &mut [Ephemeral]) {
+    for lease in ephemerals.iter_mut().filter(|ephemeral| semaphore::of_lease(&ephemeral.path).is_some()) {
+        lease.role = Some(LockRole::PermitHolder);
+    }
+    for index in 0..ephemerals.len() {
+        let Ephemeral { path, role: Some(role), .. } = &ephemerals[index] else { continue };
+        let lock = path::parent(path).unwrap_or("/");
+        if semaphore::of_kazoo_lock(lock).is_some() {
+            ephemerals[index].role = Some(LockRole::PermitWaiter);
+        } else if *role == LockRole::Holder
+            && let Some(lease) = ephemerals.iter().rposition(|lease| semaphore::is_lease_of(lock, &lease.path))
+        {
+            ephemerals[index].role = Some(LockRole::PermitWaiter);
+            ephemerals[lease].role = Some(LockRole::PermitWaiter);
+        }
+    }
 }

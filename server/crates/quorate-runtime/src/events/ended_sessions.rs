@@ -232,7 +232,7 @@ pub(super) fn may_be_orderly(cause: &EndCause) -> bool {
 }
 
 fn is_waiter(ephemeral: &Ephemeral) -> bool {
-    ephemeral.role == Some(LockRole::Waiter)
+    matches!(ephemeral.role, Some(LockRole::Waiter | LockRole::PermitWaiter))
 }
 
 fn bytes_of(session: &EndedSession) -> usize {

@@ -5,7 +5,7 @@ use quorate_proto::peer::v1::events_question::Sessions;
 use quorate_proto::v1;
 use quorate_replica::decision::{EndCause, EndedSession, Ephemeral, Operator};
 use quorate_tree::LockRole;
-use quorate_types::{Elapsed, SessionClient, TenantId, TenantName, Zxid, path};
+use quorate_types::{Elapsed, SessionClient, TenantId, TenantName, Zxid, path, semaphore};
 
 /// A caller that may list sessions. It sees their ends, and their paths, by the rules of that list.
 pub(super) enum Viewer {
@@ -133,9 +133,13 @@ fn possessions(visible: &[(&str, Option<LockRole>)], count: u32) -> String {
         Some(LockRole::Holder) => format!("held the lock {}", lock_of(path)),
         Some(LockRole::Undetermined) => format!("held or waited for the lock {}", lock_of(path)),
         Some(LockRole::Waiter) => format!("waited for the lock {}", lock_of(path)),
+        Some(LockRole::PermitHolder) => format!("held a permit of the semaphore {}", semaphore::of(path)),
+        Some(LockRole::PermitWaiter) => format!("waited for the semaphore {}", semaphore::of(path)),
         None => format!("had the ephemeral znode {path}"),
     };
     let mut parts: Vec<String> = visible.iter().map(describe).collect();
+    // The waiter of a semaphore has two znodes.
+    parts.dedup();
     let more = if parts.is_empty() { "" } else { " more" };
     match (count as usize).saturating_sub(visible.len()) {
         0 => {}

@@ -1,0 +1,29 @@
+//! The znodes of semaphores. Their waiters take turns at an inner lock, which is no lock to the program.
+//!
+//! Curator and our libraries keep that lock at `PATH/locks`. Its holder adds a lease to `PATH/leases`, and releases the
+//! lock once that lease is among the permitted ones. kazoo keeps the lock at `PATH-__lock__`.
+
+use crate::path;
+
+/// Returns the semaphore of a znode that is named like a lease.
+pub fn of_lease(lease: &str) -> Option<&str> {
+    let leases = path::parent(lease)?;
+    let is_lease = lease.trim_end_matches(|c: char| c.is_ascii_digit()).ends_with("lease-");
+    if is_lease && path::name(leases) == "leases" { path::parent(leases) } else { None }
+}
+
+/// Whether the holder of `lock` has created `lease`. The name `locks` alone is also common for ordinary locks.
+pub fn is_lease_of(lock: &str, lease: &str) -> bool {
+    path::name(lock) == "locks" && of_lease(lease) == path::parent(lock)
+}
+
+/// Returns the semaphore of a lock that is named like kazoo's inner one.
+pub fn of_kazoo_lock(lock: &str) -> Option<&str> {
+    lock.strip_suffix("-__lock__")
+}
+
+/// Returns the semaphore of a znode that is known to be a lease, or a contender for an inner lock.
+pub fn of(znode: &str) -> &str {
+    let parent = path::parent(znode).unwrap_or("/");
+    of_kazoo_lock(parent).or(path::parent(parent)).unwrap_or("/")
+}
