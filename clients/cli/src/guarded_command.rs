@@ -117,6 +117,9 @@ pub(crate) enum Outcome {
 }
 
 /// The holder's znode and its fencing token, as JSON.
+/// Maximum time to wait for the last message.
+const MESSAGE_TIMEOUT: Duration = Duration::from_millis(500);
+
 #[derive(Serialize)]
 struct GuardDocument<'a> {
     path: &'a str,
@@ -131,11 +134,18 @@ impl GuardedCommand {
         }
     }
 
-    /// Says that a holder without a command has given up `what`. Call it after the release, which a blocked message
-    /// must not delay.
-    pub(crate) fn report_release(&self, what: &str, outcome: &Result<Outcome, Failure>) {
-        if self.command.is_empty() && matches!(outcome, Ok(Outcome::Done { .. })) {
-            print_message(format_args!("interrupted: gave up {what}"));
+    /// Closes the session. Then says that a holder without a command has given up `what`.
+    pub(crate) async fn release(&self, session: Session, what: &str, outcome: &Result<Outcome, Failure>) {
+        let is_released = close_session(session).await;
+        if is_released && self.command.is_empty() && matches!(outcome, Ok(Outcome::Done { .. })) {
+            // On a thread, because the signals are still caught, and a blocked message would keep this program alive.
+            let message = format!("interrupted: gave up {what}");
+            let (printed, is_printed) = tokio::sync::oneshot::channel();
+            std::thread::spawn(move || {
+                print_message(message);
+                printed.send(())
+            });
+            let _ = tokio::time::timeout(MESSAGE_TIMEOUT, is_printed).await;
         }
     }
 
@@ -317,15 +327,17 @@ pub(crate) fn result_of(code: u8) -> Result<(), Failure> {
     if code == 0 { Ok(()) } else { Err(Failure::Ended { code, message: None }) }
 }
 
-/// Closes the session, which releases its lock or leadership.
-pub(crate) async fn close_session(session: Session) {
+/// Closes the session, which releases its lock or leadership. Returns `false` if the session may live on.
+pub(crate) async fn close_session(session: Session) -> bool {
     if session.state().is_final() {
-        return;
+        return true;
     }
     // An operator may have ended it just now.
     if let Err(error) = session.close().await
         && error.reason() != Reason::Closed
     {
         print_message(format_args!("quorate: cannot close the session, it will expire: {error}"));
+        return false;
     }
+    true
 }

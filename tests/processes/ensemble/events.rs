@@ -258,6 +258,48 @@ async fn waiters_of_a_semaphore_hold_no_lock() {
 }
 
 #[tokio::test]
+async fn only_those_with_a_permit_hold_a_lock_with_a_limit() {
+    let server = Server::start();
+    let client = client_of(&server);
+    let lock = |option: &[&str]| {
+        let mut command = quorate_command();
+        command.args(["--server", server.address("grpc"), "lock", "/slots", "--limit", "1"]).args(option);
+        Holder(command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap())
+    };
+    let wait_for_children = async |path: &str, count| {
+        let has_them = async || client.exists(path).await.unwrap().stat.is_some_and(|stat| stat.num_children == count);
+        wait::until("the next contender", has_them).await;
+    };
+    let mut holder = lock(&[]);
+    wait_for_children("/slots/leases", 1).await;
+    wait_for_children("/slots/locks", 0).await;
+    let held = client.sessions().await.unwrap().sessions.remove(0);
+    lock(&["--wait", "300ms"]).messages();
+    let _first = lock(&[]);
+    wait_for_children("/slots/leases", 2).await;
+    let _second = lock(&[]);
+    wait_for_children("/slots/locks", 2).await;
+    for waiter in client.sessions().await.unwrap().sessions.iter().rev().filter(|session| session.id != held.id) {
+        client.end_session(waiter.id).await.unwrap();
+    }
+    let listed = run(&server, &["events", "--path", "/slots"]);
+    assert_eq!(
+        listed.matches("It waited for the lock /slots, and waited for the semaphore /slots\n").count(),
+        2,
+        "{listed}"
+    );
+    assert!(!listed.contains("held") && !listed.contains("released"), "{listed}");
+
+    client.delete(held.ephemerals.iter().find(|path| path.contains("/leases/")).unwrap()).await.unwrap();
+    holder.messages();
+    let listed = run(&server, &["events", "--path", "/slots"]);
+    assert!(
+        listed.contains(&format!("to get one, ended: a request removed the znode of session {:#x}", held.id)),
+        "{listed}"
+    );
+}
+
+#[tokio::test]
 async fn holders_stay_listed_after_their_lock_was_deleted_and_created_again() {
     let server = Server::start();
     let session = client_of(&server).open_session(WAIT_MAX).await.unwrap();

@@ -9,7 +9,7 @@ use quorate_client::{Client, Error, Holder, Reason};
 use quorate_json::HoldersDocument;
 
 use crate::exit::Failure;
-use crate::guarded_command::{self, COMMAND_HELP, GuardedCommand, Outcome, Sharing};
+use crate::guarded_command::{COMMAND_HELP, GuardedCommand, Outcome, Sharing};
 use crate::outage;
 use crate::printer::Printer;
 use crate::report::print_message;
@@ -121,8 +121,7 @@ impl Elect {
             Ok(guard) => self.guarded_command.run_while_held(what, guard, &session, signals, printer).await,
             Err(failure) => Err(failure),
         };
-        guarded_command::close_session(session).await;
-        self.guarded_command.report_release(what, &outcome);
+        self.guarded_command.release(session, what, &outcome).await;
         outcome
     }
 }

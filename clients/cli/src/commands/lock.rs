@@ -6,7 +6,7 @@ use clap::Args;
 use quorate_client::Client;
 
 use crate::exit::Failure;
-use crate::guarded_command::{self, COMMAND_HELP, GuardedCommand, Sharing};
+use crate::guarded_command::{COMMAND_HELP, GuardedCommand, Sharing};
 use crate::printer::Printer;
 use crate::signals::Signals;
 
@@ -51,8 +51,7 @@ impl Lock {
             Ok(guard) => command.run_while_held(&what, guard, &session, &mut signals, printer).await,
             Err(failure) => Err(failure),
         };
-        guarded_command::close_session(session).await;
-        command.report_release(&what, &outcome);
+        command.release(session, &what, &outcome).await;
         outcome?.into_result(&what)
     }
 }

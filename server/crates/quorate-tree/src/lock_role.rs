@@ -31,4 +31,12 @@ impl Tree {
         }
         Some(LockRole::Holder)
     }
+
+    /// Whether a semaphore at this path has holders.
+    #[must_use]
+    pub fn has_leases(&self, semaphore: &str) -> bool {
+        let leases = self.lookup(&path::join(semaphore, "leases")).and_then(|leases| self.slab[leases].children());
+        let first = leases.and_then(|leases| leases.iter().next());
+        first.is_some_and(|lease| quorate_types::semaphore::of_lease(&self.path_of(lease)).is_some())
+    }
 }

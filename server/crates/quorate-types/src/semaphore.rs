@@ -2,6 +2,7 @@
 //!
 //! Curator and our libraries keep that lock at `PATH/locks`. Its holder adds a lease to `PATH/leases`, and releases the
 //! lock once that lease is among the permitted ones. kazoo keeps the lock at `PATH-__lock__`.
+//! `quorate lock --limit` takes a shared lock at `PATH` before it asks for its permit.
 
 use crate::path;
 
@@ -12,9 +13,9 @@ pub fn of_lease(lease: &str) -> Option<&str> {
     if is_lease && path::name(leases) == "leases" { path::parent(leases) } else { None }
 }
 
-/// Whether the holder of `lock` has created `lease`. The name `locks` alone is also common for ordinary locks.
-pub fn is_lease_of(lock: &str, lease: &str) -> bool {
-    path::name(lock) == "locks" && of_lease(lease) == path::parent(lock)
+/// Returns the semaphore of a lock that is named like an inner one. That name is also common for ordinary locks.
+pub fn of_inner_lock(lock: &str) -> Option<&str> {
+    path::parent(lock).filter(|_| path::name(lock) == "locks")
 }
 
 /// Returns the semaphore of a lock that is named like kazoo's inner one.

@@ -17,6 +17,14 @@ use crate::route::replica_reply;
 /// Maximum number of deleted contenders whose queue is read, to find out whether they held their lock.
 const READS_MAX: usize = 32;
 
+/// What the deletion of a znode has freed, with the path of the lock or the semaphore.
+#[derive(Clone, Copy)]
+enum Freed<'a> {
+    Lock(&'a str),
+    /// An attempt without waiting leaves the same traces whether it gets a permit or not.
+    Permit(&'a str),
+}
+
 /// The deletion of a contender.
 struct Deletion<'a> {
     change: &'a ListedChange,
@@ -42,13 +50,27 @@ impl<'a> Deletion<'a> {
         existed && self.lock == other.lock && self.contender.blocks(&other.contender)
     }
 
-    /// Whether the lock is the inner one of a semaphore, which each waiter releases when it gets its permit.
-    fn is_in_semaphore(&self, changes: &[ListedChange]) -> bool {
+    /// Whether the session has taken the lock only on its way to a permit of a semaphore.
+    fn is_for_permit(&self, changes: &[ListedChange]) -> bool {
         let owner = self.change.event.stat.ephemeral_owner;
-        let is_own_lease = |ListedChange { event, .. }: &ListedChange| {
-            event.stat.ephemeral_owner == owner && semaphore::is_lease_of(self.lock, &event.path)
+        let shows_semaphore = |ListedChange { event, .. }: &ListedChange| {
+            let of_lease = semaphore::of_lease(&event.path);
+            let of_contender = path::parent(&event.path).and_then(semaphore::of_inner_lock);
+            event.stat.ephemeral_owner == owner
+                && (of_lease.or(of_contender) == Some(self.lock)
+                    || of_lease.is_some() && of_lease == semaphore::of_inner_lock(self.lock))
         };
-        semaphore::of_kazoo_lock(self.lock).is_some() || changes.iter().any(is_own_lease)
+        semaphore::of_kazoo_lock(self.lock).is_some() || changes.iter().any(shows_semaphore)
+    }
+
+    /// Whether this is a contender for the inner lock with which the session was still waiting when `lease` was
+    /// deleted.
+    fn waited_with(&self, lease: &Event) -> bool {
+        let own = &self.change.event;
+        own.stat.ephemeral_owner == lease.stat.ephemeral_owner
+            && (own.stat.czxid..=own.zxid).contains(&lease.stat.czxid)
+            && semaphore::of_inner_lock(self.lock) == semaphore::of_lease(&lease.path)
+            && own.zxid >= lease.zxid
     }
 }
 
@@ -72,25 +94,40 @@ pub(super) async fn add(
     let mut complete_since_ms = page.next_before.and(page.changes.last()).map(|oldest| oldest.time_ms);
     let deletions: Vec<Deletion<'_>> = page.changes.iter().filter_map(Deletion::of).collect();
     let mut reads = 0;
-    for deletion in deletions.iter().take_while(|deletion| deletion.change.time_ms >= since_ms) {
-        let change = deletion.change;
-        let was_waiting = deletions.iter().any(|other| other.blocked(deletion));
-        let is_wanted = request.session_id == 0 || request.session_id == change.event.stat.ephemeral_owner.0;
-        let is_explained = response.events.iter().any(|end| end.session.is_some() && end.zxid == change.event.zxid.0);
-        if was_waiting || is_explained || !is_wanted || deletion.is_in_semaphore(&page.changes) {
+    for change in page.changes.iter().take_while(|change| change.time_ms >= since_ms) {
+        let Event { kind, zxid, path, stat, .. } = &change.event;
+        let is_wanted = request.session_id == 0 || request.session_id == stat.ephemeral_owner.0;
+        let is_explained = response.events.iter().any(|end| end.session.is_some() && end.zxid == zxid.0);
+        if *kind != ChangeKind::Deleted || !stat.ephemeral_owner.is_some() || is_explained || !is_wanted {
             continue;
         }
+        let deletion = Deletion::of(change);
+        let freed = match (&deletion, semaphore::of_lease(path)) {
+            (Some(own), _)
+                if !deletions.iter().any(|other| other.blocked(own)) && !own.is_for_permit(&page.changes) =>
+            {
+                Freed::Lock(own.lock)
+            }
+            (None, Some(semaphore)) if !deletions.iter().any(|other| other.waited_with(&change.event)) => {
+                Freed::Permit(semaphore)
+            }
+            _ => continue,
+        };
         reads += 1;
         if reads > READS_MAX {
             complete_since_ms = Some(change.time_ms);
             break;
         }
-        if !has_living_blocker(deletion, handles, call).await? {
-            // To say that no session has ended is as much as to say that one has.
-            let is_release = !response.sessions_hidden
-                && monitor::ended_no_session(handles, &call.caller, change.event.zxid, change.time_ms);
-            response.events.push(event(change, deletion.lock, is_release));
+        if let Some(deletion) = &deletion
+            && has_living_blocker(deletion, handles, call).await?
+        {
+            continue;
         }
+        // To say that no session has ended is as much as to say that one has.
+        let is_release = !response.sessions_hidden
+            && change.author != Some(Author::Server)
+            && monitor::ended_no_session(handles, &call.caller, *zxid, change.time_ms);
+        response.events.push(event(change, freed, is_release));
     }
     response.complete_since_ms =
         response.complete_since_ms.max(complete_since_ms.filter(|time_ms| *time_ms >= since_ms));
@@ -122,19 +159,24 @@ async fn has_living_blocker(deletion: &Deletion<'_>, handles: &Handles, call: &C
     Ok(is_same_lock && contenders.any(|other| other.blocks(&deletion.contender)))
 }
 
-fn event(change: &ListedChange, lock: &str, is_release: bool) -> ClusterEvent {
+fn event(change: &ListedChange, freed: Freed<'_>, is_release: bool) -> ClusterEvent {
     let holder = change.event.stat.ephemeral_owner;
     let by = match &change.author {
         Some(Author::Verified(identity) | Author::Unverified(identity)) => format!(" by {}", identity.escape_debug()),
         Some(Author::Anonymous) => " by an anonymous caller".to_owned(),
-        Some(Author::Expiry | Author::Server) | None => String::new(),
+        Some(Author::Server) => " by the servers, as when its tenant is deleted".to_owned(),
+        Some(Author::Expiry) | None => String::new(),
+    };
+    let (lock, what) = match (freed, is_release) {
+        (Freed::Lock(lock), true) => (lock, format!("the lock {lock} was released or deleted")),
+        (Freed::Lock(lock), false) => (lock, format!("the lock {lock} was freed")),
+        (Freed::Permit(path), _) => {
+            (path, format!("a permit of the semaphore {path}, or an attempt to get one, ended"))
+        }
     };
     let (cause, text) = match is_release {
-        true => (
-            "released",
-            format!("the lock {lock} was released or deleted: a request{by} removed the znode of session {holder}"),
-        ),
-        false => ("znode_deleted", format!("the lock {lock} was freed: the znode of session {holder} was deleted{by}")),
+        true => ("released", format!("{what}: a request{by} removed the znode of session {holder}")),
+        false => ("znode_deleted", format!("{what}: the znode of session {holder} was deleted{by}")),
     };
     ClusterEvent {
         time_ms: change.time_ms,

@@ -46,6 +46,8 @@ impl Ends {
     pub(super) fn on_expiry_proposed(&mut self, id: SessionId, zxid: Zxid, of_client: EndCause, tree: &Tree) {
         let tenant = tree.session(id).and_then(|session| self.tenants.find(session.tenant, tree));
         let cause = match tenant.map(|record| record.state) {
+            // Another tenant may have its name by now.
+            None if tree.session(id).is_some_and(|session| session.tenant.is_some()) => EndCause::TenantDeleted,
             None | Some(TenantState::Active) => of_client,
             Some(TenantState::Suspended) => EndCause::TenantSuspended,
             Some(TenantState::Deleting | TenantState::Deleted) => EndCause::TenantDeleted,
@@ -133,7 +135,7 @@ fn named_ephemerals(id: SessionId, tree: &Tree) -> Vec<Ephemeral> {
     };
     let mut ephemerals: Vec<Ephemeral> =
         tree.some_ephemerals(id, LISTED_EPHEMERALS_MAX).into_iter().map(describe).collect();
-    mark_semaphores(&mut ephemerals);
+    mark_semaphores(&mut ephemerals, tree);
     ephemerals.sort_by_key(|ephemeral| match ephemeral.role {
         Some(LockRole::Holder | LockRole::PermitHolder) => 0,
         Some(LockRole::Undetermined) => 1,
@@ -145,21 +147,31 @@ fn named_ephemerals(id: SessionId, tree: &Tree) -> Vec<Ephemeral> {
     ephemerals
 }
 
-/// A session that holds the inner lock of a semaphore only waits for a permit, with its last lease.
-fn mark_semaphores(ephemerals: &mut [Ephemeral]) {
-    for lease in ephemerals.iter_mut().filter(|ephemeral| semaphore::of_lease(&ephemeral.path).is_some()) {
-        lease.role = Some(LockRole::PermitHolder);
-    }
-    for index in 0..ephemerals.len() {
-        let Ephemeral { path, role: Some(role), .. } = &ephemerals[index] else { continue };
+/// A contender for the inner lock of a semaphore only waits for a permit. If it is the first, it has a lease already.
+fn mark_semaphores(ephemerals: &mut [Ephemeral], tree: &Tree) {
+    let mut awaited: Vec<(String, LockRole)> = Vec::new();
+    for Ephemeral { path, role, .. } in ephemerals.iter_mut() {
         let lock = path::parent(path).unwrap_or("/");
-        if semaphore::of_kazoo_lock(lock).is_some() {
-            ephemerals[index].role = Some(LockRole::PermitWaiter);
-        } else if *role == LockRole::Holder
-            && let Some(lease) = ephemerals.iter().rposition(|lease| semaphore::is_lease_of(lock, &lease.path))
+        let inner_of = || semaphore::of_inner_lock(lock).filter(|semaphore| tree.has_leases(semaphore));
+        if let Some(in_queue) = *role
+            && let Some(semaphore) = semaphore::of_kazoo_lock(lock).or_else(inner_of)
         {
-            ephemerals[index].role = Some(LockRole::PermitWaiter);
-            ephemerals[lease].role = Some(LockRole::PermitWaiter);
+            awaited.push((semaphore.into(), in_queue));
+            *role = Some(LockRole::PermitWaiter);
+        } else if semaphore::of_lease(path).is_some() {
+            *role = Some(LockRole::PermitHolder);
+        }
+    }
+    for (semaphore, in_queue) in awaited {
+        let is_lease = |ephemeral: &&mut Ephemeral| semaphore::of_lease(&ephemeral.path) == Some(&semaphore);
+        if let (LockRole::Holder, Some(last_lease)) = (in_queue, ephemerals.iter_mut().rfind(is_lease)) {
+            last_lease.role = Some(LockRole::PermitWaiter);
+        }
+        let is_shared_lock = |ephemeral: &&mut Ephemeral| {
+            ephemeral.role == Some(LockRole::Holder) && path::parent(&ephemeral.path) == Some(&semaphore)
+        };
+        if let Some(shared_lock) = ephemerals.iter_mut().find(is_shared_lock) {
+            shared_lock.role = Some(LockRole::Waiter);
         }
     }
 }

@@ -119,7 +119,7 @@ fn predicate(session: &EndedSession) -> String {
             expired("the leader had lost the client's server, and the client reached no other")
         }
         EndCause::ExpiredUnheard => expired("this leader never heard from its client"),
-        EndCause::TenantSuspended => expired("its tenant was suspended"),
+        EndCause::TenantSuspended => expired("by then its tenant was suspended, so no client could renew it"),
         EndCause::TenantDeleted => expired("its tenant was deleted"),
         EndCause::BackupRestored => "ended because a backup was restored".to_owned(),
         EndCause::EndedByZookeeper => "was closed or expired by ZooKeeper".to_owned(),
@@ -139,7 +139,7 @@ fn possessions(visible: &[(&str, Option<LockRole>)], count: u32) -> String {
     };
     let mut parts: Vec<String> = visible.iter().map(describe).collect();
     // The waiter of a semaphore has two znodes.
-    parts.dedup();
+    parts.dedup_by(|part, before| part == before && part.starts_with("waited"));
     let more = if parts.is_empty() { "" } else { " more" };
     match (count as usize).saturating_sub(visible.len()) {
         0 => {}

@@ -68,7 +68,9 @@ pub async fn events(
     if request.session_id == 0
         && let Some(since_ms) = all.complete_since_ms
     {
-        all.events.retain(|event| event.time_ms > since_ms || event.cause != <&str>::from(EndCause::Unknown));
+        let held_a_lock = |event: &ClusterEvent| event.session.as_ref().is_some_and(|it| !it.held_locks.is_empty());
+        let is_unknown = |event: &ClusterEvent| event.cause == <&str>::from(EndCause::Unknown);
+        all.events.retain(|event| event.time_ms > since_ms || !is_unknown(event) || held_a_lock(event));
     }
     // The sort is stable, so the events of one server and millisecond keep their order.
     all.events.sort_by_key(|event| event.time_ms);
