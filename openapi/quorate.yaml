@@ -1914,7 +1914,8 @@ paths:
       summary: List the past changes of a znode or a subtree.
       description: |-
         Servers keep the newest changes of all znodes in memory, so that watches can resume. The znode need not exist any
-        more. The caller needs READ on it, now and at the time of each change.
+        more. The caller needs READ on it, now and at the time of each change. Older changes are in the log: see
+        `from_disk`.
       operationId: listChanges
       parameters:
       - name: recursive
@@ -1953,6 +1954,19 @@ paths:
           - local
           - session
           - linearizable
+      - name: from_disk
+        in: query
+        description: Where the history in memory ends, go on with the log on disk. Each such page can take many seconds.
+        required: false
+        schema:
+          type: boolean
+      - name: since
+        in: query
+        description: 'With `from_disk`: list only the changes after this zxid or time (RFC 3339), so that less of the log is read.'
+        required: false
+        schema:
+          type: string
+          minLength: 1
       - name: path
         in: path
         description: The znode, without its leading slash; empty for the root.
@@ -6102,6 +6116,12 @@ paths:
           - local
           - session
           - linearizable
+      - name: from_disk
+        in: query
+        description: If the history in memory does not reach back to `at`, read the log on disk. That can take many seconds.
+        required: false
+        schema:
+          type: boolean
       - name: path
         in: path
         description: The znode, without its leading slash; empty for the root.
@@ -9052,6 +9072,10 @@ components:
           items:
             $ref: '#/components/schemas/PastChange'
           description: Newest first.
+        may_continue_on_disk:
+          type: boolean
+          description: The history in memory ends at `since_zxid`, but `from_disk` may find earlier changes. Missing if not.
+          example: false
         next_page_token:
           type:
           - string
@@ -9062,6 +9086,11 @@ components:
           type: string
           description: The znode.
           example: /app/color
+        since_time:
+          type: string
+          format: date-time
+          description: About the time of that txn. Missing if there is none, and with servers up to 0.1.6.
+          example: 2026-11-21T09:10:02.007Z
         since_zxid:
           type: string
           description: The server has all changes after this txn.
@@ -9778,6 +9807,10 @@ components:
           - $ref: '#/components/schemas/PreviousData'
             description: The data before the change. Null if it was null, or if the server has read the change from its log at its start.
           - type: 'null'
+        reaches_outside:
+          type: boolean
+          description: Whether the txn has also changed znodes that are not at or below the listed path. Missing if it has not.
+          example: false
         stat:
           $ref: '#/components/schemas/Stat'
           description: The metadata after the change; for a deletion, the last one.

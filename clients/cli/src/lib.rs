@@ -13,6 +13,7 @@ mod command;
 mod commands;
 mod concurrent_requests;
 mod confirm;
+mod disk_history;
 mod document;
 mod duration;
 mod exit;

@@ -6,8 +6,8 @@ use clap::Args;
 use quorate_client::PointInTime;
 use quorate_json::parse_rfc3339;
 
-use crate::document::parse_id;
-use crate::duration;
+use crate::document::{hex, parse_id};
+use crate::exit::Failure;
 
 /// Names a state of the past.
 #[derive(Args, Clone, Copy, Debug, Default)]
@@ -24,7 +24,30 @@ pub struct Past {
     pub at: Option<PointInTime>,
 }
 
+/// The zxid of the first record of every ensemble.
+const FIRST_ZXID: u64 = 1 << 32;
+
+/// A Unix time, or a zxid that lacks a digit, would name the empty tree before the first txn.
+pub(crate) fn check_zxid(point: PointInTime) -> Result<(), Failure> {
+    match point {
+        PointInTime::Zxid(zxid) if zxid <= FIRST_ZXID => Err(Failure::Usage(format!(
+            "{} is before the first transaction: `quorate history -R` shows the zxids, and a time looks like \
+             2026-11-21T09:08:35Z",
+            hex(zxid)
+        ))),
+        _ => Ok(()),
+    }
+}
+
 impl Past {
+    /// As [`Past::point`], for asking a server.
+    pub(crate) fn checked_point(self) -> Result<Option<PointInTime>, Failure> {
+        // The state at the first record is the oldest one that an error can name.
+        let named = self.before.or(self.at.filter(|at| *at != PointInTime::Zxid(FIRST_ZXID)));
+        named.map(check_zxid).transpose()?;
+        Ok(self.point())
+    }
+
     /// The last point that belongs to the state; `None` if no option is given.
     #[must_use]
     pub fn point(self) -> Option<PointInTime> {
@@ -36,17 +59,17 @@ impl Past {
     }
 }
 
-fn parse_point(text: &str) -> Result<PointInTime, String> {
+pub(crate) fn parse_point(text: &str) -> Result<PointInTime, String> {
     if let Ok(zxid) = parse_id(text) {
         return Ok(PointInTime::Zxid(zxid));
     }
-    let forms = "use a zxid such as 0x100000007, a time such as 2026-11-21T09:08:35Z, or an age such as 10m";
+    let forms = "use a zxid such as 0x100000007, a time such as 2026-11-21T09:08:35Z, or an age such as 10m or 2d";
     parse_rfc3339(text).or_else(|| parse_age(text)).map(PointInTime::TimeMs).ok_or_else(|| forms.to_owned())
 }
 
 /// Returns the time that long ago, by the clock of this host.
 fn parse_age(text: &str) -> Option<i64> {
-    let then = SystemTime::now().checked_sub(duration::parse(text).ok()?)?;
+    let then = SystemTime::now().checked_sub(quorate_text::duration::parse(text, &["ms", "s", "m", "h", "d"])?)?;
     then.duration_since(UNIX_EPOCH).ok()?.as_millis().try_into().ok()
 }
 

@@ -7,6 +7,7 @@ use quorate_client::{Acl, Client, Error, PointInTime, ReadResult, Reason, TreeNo
 use tokio::task::coop::consume_budget;
 
 use crate::commands::import::source::move_path;
+use crate::disk_history;
 use crate::document::hex;
 use crate::exit::Failure;
 use crate::exposure::lineage_of;
@@ -14,8 +15,10 @@ use crate::exposure::lineage_of;
 #[derive(Clone, Copy)]
 pub(crate) enum State<'a> {
     Present,
-    /// As the history of a server has it.
+    /// As the history of a server has it, in memory or on disk.
     Past(PointInTime),
+    /// As the history in the memory of one server has it.
+    Recent(PointInTime),
     Offline(OfflineState<'a>),
 }
 
@@ -69,9 +72,11 @@ impl<'a> State<'a> {
             };
             return Ok(reads.await?.results.into_iter().map(acl_of).collect());
         }
+        // Each ancestor would take a pass over the log, and callers have a safe choice for an unknown ACL.
+        let state = if let State::Past(point) = self { State::Recent(point) } else { self };
         let mut acls = Vec::new();
         for ancestor in ancestors {
-            acls.push(self.znode(&client, ancestor).await?.and_then(|znode| znode.acl));
+            acls.push(state.znode(&client, ancestor).await?.and_then(|znode| znode.acl));
         }
         Ok(acls)
     }
@@ -79,7 +84,9 @@ impl<'a> State<'a> {
     /// The tenant whose znodes the state shows.
     pub(crate) async fn tenant(self, client: &Client) -> Result<Option<String>, Failure> {
         match self {
-            State::Present | State::Past(_) => Ok(client.caller().await?.tenant().map(str::to_owned)),
+            State::Present | State::Past(_) | State::Recent(_) => {
+                Ok(client.caller().await?.tenant().map(str::to_owned))
+            }
             State::Offline(state) => Ok(state.tenant.map(str::to_owned)),
         }
     }
@@ -87,7 +94,9 @@ impl<'a> State<'a> {
     /// The id of the ensemble. For a server's state, `client` must have had a reply.
     pub(crate) fn cluster_id(self, client: &Client) -> u64 {
         match self {
-            State::Present | State::Past(_) => client.last_header().map_or(0, |header| header.cluster_id),
+            State::Present | State::Past(_) | State::Recent(_) => {
+                client.last_header().map_or(0, |header| header.cluster_id)
+            }
             State::Offline(state) => state.cluster_id,
         }
     }
@@ -99,10 +108,11 @@ impl<'a> State<'a> {
         top: &str,
         narrow: fn(StreamTree) -> StreamTree,
     ) -> Result<Subtree<'a>, Error> {
-        let request = narrow(client.stream_tree(top).with_data().with_acl().for_copy());
+        let request = |client: &Client| narrow(client.stream_tree(top).with_data().with_acl().for_copy());
         let tree = match self {
-            State::Present => request.await?,
-            State::Past(point) => request.at(point).await?,
+            State::Present => request(client).await?,
+            State::Past(point) => disk_history::tree(client, |client| request(client).at(point)).await?,
+            State::Recent(point) => request(client).at(point).await?,
             State::Offline(state) => return state.read(client, top),
         };
         Ok(Subtree { zxid: tree.zxid(), znodes: tree.boxed_local() })

@@ -388,9 +388,14 @@ type ServerFigures struct {
 	// The long-lived tokens in use at this server that expire within two weeks, the earliest first; at most 20.
 	ExpiringTokens []*ExpiringToken `protobuf:"bytes,31,rep,name=expiring_tokens,json=expiringTokens,proto3" json:"expiring_tokens,omitempty"`
 	// Absent if the server has seen no election or handover since its start, and in earlier releases.
-	LastElection  *Election `protobuf:"bytes,32,opt,name=last_election,json=lastElection,proto3" json:"last_election,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	LastElection *Election `protobuf:"bytes,32,opt,name=last_election,json=lastElection,proto3" json:"last_election,omitempty"`
+	// The time of the oldest state in the history in memory, in milliseconds since 1970; 0 if it has all states. Absent
+	// in earlier releases.
+	HistorySinceMs *int64 `protobuf:"varint,33,opt,name=history_since_ms,json=historySinceMs,proto3,oneof" json:"history_since_ms,omitempty"`
+	// The same for the log on disk. Absent while the log has no snapshot to start from, and in earlier releases.
+	DiskHistorySinceMs *int64 `protobuf:"varint,34,opt,name=disk_history_since_ms,json=diskHistorySinceMs,proto3,oneof" json:"disk_history_since_ms,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *ServerFigures) Reset() {
@@ -645,6 +650,20 @@ func (x *ServerFigures) GetLastElection() *Election {
 		return x.LastElection
 	}
 	return nil
+}
+
+func (x *ServerFigures) GetHistorySinceMs() int64 {
+	if x != nil && x.HistorySinceMs != nil {
+		return *x.HistorySinceMs
+	}
+	return 0
+}
+
+func (x *ServerFigures) GetDiskHistorySinceMs() int64 {
+	if x != nil && x.DiskHistorySinceMs != nil {
+		return *x.DiskHistorySinceMs
+	}
+	return 0
 }
 
 // An election, which the same leader may have won again, or a handover.
@@ -2545,7 +2564,7 @@ const file_quorate_v1_monitor_proto_rawDesc = "" +
 	"\aAbsence\x12\x1b\n" +
 	"\tserver_id\x18\x01 \x01(\rR\bserverId\x121\n" +
 	"\x06reason\x18\x02 \x01(\x0e2\x19.quorate.v1.AbsenceReasonR\x06reason\x12\x12\n" +
-	"\x04text\x18\x03 \x01(\tR\x04text\"\xf6\v\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\"\x8c\r\n" +
 	"\rServerFigures\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12$\n" +
 	"\x04role\x18\x02 \x01(\x0e2\x10.quorate.v1.RoleR\x04role\x12\x18\n" +
@@ -2585,11 +2604,15 @@ const file_quorate_v1_monitor_proto_rawDesc = "" +
 	"\x12unlisted_voter_ids\x18\x1d \x03(\rR\x10unlistedVoterIds\x12=\n" +
 	"\rtoken_issuers\x18\x1e \x01(\v2\x18.quorate.v1.TokenIssuersR\ftokenIssuers\x12B\n" +
 	"\x0fexpiring_tokens\x18\x1f \x03(\v2\x19.quorate.v1.ExpiringTokenR\x0eexpiringTokens\x129\n" +
-	"\rlast_election\x18  \x01(\v2\x14.quorate.v1.ElectionR\flastElectionB\x15\n" +
+	"\rlast_election\x18  \x01(\v2\x14.quorate.v1.ElectionR\flastElection\x12-\n" +
+	"\x10history_since_ms\x18! \x01(\x03H\x04R\x0ehistorySinceMs\x88\x01\x01\x126\n" +
+	"\x15disk_history_since_ms\x18\" \x01(\x03H\x05R\x12diskHistorySinceMs\x88\x01\x01B\x15\n" +
 	"\x13_differs_since_zxidB\x0e\n" +
 	"\f_founding_idB\x13\n" +
 	"\x11_files_unrepairedB\x13\n" +
-	"\x11_damaged_txn_zxid\"7\n" +
+	"\x11_damaged_txn_zxidB\x13\n" +
+	"\x11_history_since_msB\x18\n" +
+	"\x16_disk_history_since_ms\"7\n" +
 	"\bElection\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\rR\x05epoch\x12\x15\n" +
 	"\x06age_ms\x18\x02 \x01(\x04R\x05ageMs\"d\n" +

@@ -1183,6 +1183,9 @@ type StreamTreeRequest struct {
 	//	*StreamTreeRequest_AtZxid
 	//	*StreamTreeRequest_AtTimeMs
 	At isStreamTreeRequest_At `protobuf_oneof:"at"`
+	// If the history in memory does not reach back to `at`, read the state from the log on disk. That takes seconds, and
+	// responses with `progress` come first. Servers up to 0.1.6 ignore this.
+	FromDisk bool `protobuf:"varint,8,opt,name=from_disk,json=fromDisk,proto3" json:"from_disk,omitempty"`
 	// Default: none.
 	Options       *RequestOptions `protobuf:"bytes,15,opt,name=options,proto3,oneof" json:"options,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1279,6 +1282,13 @@ func (x *StreamTreeRequest) GetAtTimeMs() int64 {
 	return 0
 }
 
+func (x *StreamTreeRequest) GetFromDisk() bool {
+	if x != nil {
+		return x.FromDisk
+	}
+	return false
+}
+
 func (x *StreamTreeRequest) GetOptions() *RequestOptions {
 	if x != nil {
 		return x.Options
@@ -1322,7 +1332,9 @@ type StreamTreeResponse struct {
 	//
 	//	*StreamTreeResponse_AtZxid
 	//	*StreamTreeResponse_AtTimeMs
-	At            isStreamTreeResponse_At `protobuf_oneof:"at"`
+	At isStreamTreeResponse_At `protobuf_oneof:"at"`
+	// Only with `from_disk`: the server is still reading its log. Such a response has neither a zxid nor znodes.
+	Progress      *LogProgress `protobuf:"bytes,6,opt,name=progress,proto3" json:"progress,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1403,6 +1415,13 @@ func (x *StreamTreeResponse) GetAtTimeMs() int64 {
 	return 0
 }
 
+func (x *StreamTreeResponse) GetProgress() *LogProgress {
+	if x != nil {
+		return x.Progress
+	}
+	return nil
+}
+
 type isStreamTreeResponse_At interface {
 	isStreamTreeResponse_At()
 }
@@ -1420,6 +1439,61 @@ type StreamTreeResponse_AtTimeMs struct {
 func (*StreamTreeResponse_AtZxid) isStreamTreeResponse_At() {}
 
 func (*StreamTreeResponse_AtTimeMs) isStreamTreeResponse_At() {}
+
+// How far a server has read its log for a request. It says so several times in a second.
+type LogProgress struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The server reads its log for one request at a time, and others come first.
+	Queued bool `protobuf:"varint,1,opt,name=queued,proto3" json:"queued,omitempty"`
+	// From 0 to 100. It begins at 0 again if the server has to read the log once more.
+	Percent       uint32 `protobuf:"varint,2,opt,name=percent,proto3" json:"percent,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LogProgress) Reset() {
+	*x = LogProgress{}
+	mi := &file_quorate_v1_znode_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LogProgress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LogProgress) ProtoMessage() {}
+
+func (x *LogProgress) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_znode_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LogProgress.ProtoReflect.Descriptor instead.
+func (*LogProgress) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *LogProgress) GetQueued() bool {
+	if x != nil {
+		return x.Queued
+	}
+	return false
+}
+
+func (x *LogProgress) GetPercent() uint32 {
+	if x != nil {
+		return x.Percent
+	}
+	return 0
+}
 
 // One znode of a streamed tree.
 type TreeNode struct {
@@ -1442,7 +1516,7 @@ type TreeNode struct {
 
 func (x *TreeNode) Reset() {
 	*x = TreeNode{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[15]
+	mi := &file_quorate_v1_znode_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1454,7 +1528,7 @@ func (x *TreeNode) String() string {
 func (*TreeNode) ProtoMessage() {}
 
 func (x *TreeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[15]
+	mi := &file_quorate_v1_znode_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1467,7 +1541,7 @@ func (x *TreeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TreeNode.ProtoReflect.Descriptor instead.
 func (*TreeNode) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{15}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *TreeNode) GetPath() string {
@@ -1533,7 +1607,7 @@ type SearchRequest struct {
 
 func (x *SearchRequest) Reset() {
 	*x = SearchRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[16]
+	mi := &file_quorate_v1_znode_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1545,7 +1619,7 @@ func (x *SearchRequest) String() string {
 func (*SearchRequest) ProtoMessage() {}
 
 func (x *SearchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[16]
+	mi := &file_quorate_v1_znode_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1558,7 +1632,7 @@ func (x *SearchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchRequest.ProtoReflect.Descriptor instead.
 func (*SearchRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{16}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SearchRequest) GetPath() string {
@@ -1625,7 +1699,7 @@ type SearchResponse struct {
 
 func (x *SearchResponse) Reset() {
 	*x = SearchResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[17]
+	mi := &file_quorate_v1_znode_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1637,7 +1711,7 @@ func (x *SearchResponse) String() string {
 func (*SearchResponse) ProtoMessage() {}
 
 func (x *SearchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[17]
+	mi := &file_quorate_v1_znode_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1650,7 +1724,7 @@ func (x *SearchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchResponse.ProtoReflect.Descriptor instead.
 func (*SearchResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{17}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SearchResponse) GetHeader() *ReplyHeader {
@@ -1707,7 +1781,7 @@ type SearchMatch struct {
 
 func (x *SearchMatch) Reset() {
 	*x = SearchMatch{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[18]
+	mi := &file_quorate_v1_znode_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1719,7 +1793,7 @@ func (x *SearchMatch) String() string {
 func (*SearchMatch) ProtoMessage() {}
 
 func (x *SearchMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[18]
+	mi := &file_quorate_v1_znode_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1732,7 +1806,7 @@ func (x *SearchMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchMatch.ProtoReflect.Descriptor instead.
 func (*SearchMatch) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{18}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SearchMatch) GetPath() string {
@@ -1792,7 +1866,7 @@ type ListChangesRequest struct {
 
 func (x *ListChangesRequest) Reset() {
 	*x = ListChangesRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[19]
+	mi := &file_quorate_v1_znode_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1804,7 +1878,7 @@ func (x *ListChangesRequest) String() string {
 func (*ListChangesRequest) ProtoMessage() {}
 
 func (x *ListChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[19]
+	mi := &file_quorate_v1_znode_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1817,7 +1891,7 @@ func (x *ListChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChangesRequest.ProtoReflect.Descriptor instead.
 func (*ListChangesRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{19}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListChangesRequest) GetPath() string {
@@ -1885,14 +1959,22 @@ type ListChangesResponse struct {
 	// For each of `changes`, the kind of its znode; never a sequential mode. UNSPECIFIED if the server has read the change
 	// from its log at its start. A container with `keep_value` is PERSISTENT if it has data before or after the change.
 	// Servers up to 0.1.5 send none.
-	Modes         []CreateMode `protobuf:"varint,9,rep,packed,name=modes,proto3,enum=quorate.v1.CreateMode" json:"modes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Modes []CreateMode `protobuf:"varint,9,rep,packed,name=modes,proto3,enum=quorate.v1.CreateMode" json:"modes,omitempty"`
+	// About the time of the txn `since_zxid`, in milliseconds since the Unix epoch; 0 if there is none. Servers up to
+	// 0.1.6 send none.
+	SinceTimeMs *int64 `protobuf:"varint,10,opt,name=since_time_ms,json=sinceTimeMs,proto3,oneof" json:"since_time_ms,omitempty"`
+	// The history in memory ends at `since_zxid`, but StreamChanges may find earlier changes on disk.
+	MayContinueOnDisk bool `protobuf:"varint,11,opt,name=may_continue_on_disk,json=mayContinueOnDisk,proto3" json:"may_continue_on_disk,omitempty"`
+	// For each of `changes`, whether its txn has also changed znodes that are not at or below `path`. Servers up to 0.1.6
+	// send none.
+	ReachesOutside []bool `protobuf:"varint,12,rep,packed,name=reaches_outside,json=reachesOutside,proto3" json:"reaches_outside,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ListChangesResponse) Reset() {
 	*x = ListChangesResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[20]
+	mi := &file_quorate_v1_znode_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1904,7 +1986,7 @@ func (x *ListChangesResponse) String() string {
 func (*ListChangesResponse) ProtoMessage() {}
 
 func (x *ListChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[20]
+	mi := &file_quorate_v1_znode_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1917,7 +1999,7 @@ func (x *ListChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChangesResponse.ProtoReflect.Descriptor instead.
 func (*ListChangesResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{20}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListChangesResponse) GetHeader() *ReplyHeader {
@@ -1983,6 +2065,242 @@ func (x *ListChangesResponse) GetModes() []CreateMode {
 	return nil
 }
 
+func (x *ListChangesResponse) GetSinceTimeMs() int64 {
+	if x != nil && x.SinceTimeMs != nil {
+		return *x.SinceTimeMs
+	}
+	return 0
+}
+
+func (x *ListChangesResponse) GetMayContinueOnDisk() bool {
+	if x != nil {
+		return x.MayContinueOnDisk
+	}
+	return false
+}
+
+func (x *ListChangesResponse) GetReachesOutside() []bool {
+	if x != nil {
+		return x.ReachesOutside
+	}
+	return nil
+}
+
+// See ZnodeService.StreamChanges.
+type StreamChangesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The znode; it need not exist.
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// As in ListChangesRequest.
+	BeforeZxid *uint64 `protobuf:"varint,2,opt,name=before_zxid,json=beforeZxid,proto3,oneof" json:"before_zxid,omitempty"`
+	// The size of each page, as in ListChangesRequest.
+	Limit uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	// As in ListChangesRequest.
+	Recursive bool `protobuf:"varint,4,opt,name=recursive,proto3" json:"recursive,omitempty"`
+	// As in ListChangesRequest.
+	BeforeIndex uint32 `protobuf:"varint,5,opt,name=before_index,json=beforeIndex,proto3" json:"before_index,omitempty"`
+	// Where the stream ends. A late point lets the server read less of its log. Default: where the history begins.
+	//
+	// Types that are valid to be assigned to Since:
+	//
+	//	*StreamChangesRequest_SinceZxid
+	//	*StreamChangesRequest_SinceTimeMs
+	Since isStreamChangesRequest_Since `protobuf_oneof:"since"`
+	// Where the history in memory ends, or lacks the previous data, go on with the log on disk. That takes seconds.
+	FromDisk bool `protobuf:"varint,8,opt,name=from_disk,json=fromDisk,proto3" json:"from_disk,omitempty"`
+	// Default: none.
+	Options       *RequestOptions `protobuf:"bytes,15,opt,name=options,proto3,oneof" json:"options,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StreamChangesRequest) Reset() {
+	*x = StreamChangesRequest{}
+	mi := &file_quorate_v1_znode_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StreamChangesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StreamChangesRequest) ProtoMessage() {}
+
+func (x *StreamChangesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_znode_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StreamChangesRequest.ProtoReflect.Descriptor instead.
+func (*StreamChangesRequest) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *StreamChangesRequest) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *StreamChangesRequest) GetBeforeZxid() uint64 {
+	if x != nil && x.BeforeZxid != nil {
+		return *x.BeforeZxid
+	}
+	return 0
+}
+
+func (x *StreamChangesRequest) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *StreamChangesRequest) GetRecursive() bool {
+	if x != nil {
+		return x.Recursive
+	}
+	return false
+}
+
+func (x *StreamChangesRequest) GetBeforeIndex() uint32 {
+	if x != nil {
+		return x.BeforeIndex
+	}
+	return 0
+}
+
+func (x *StreamChangesRequest) GetSince() isStreamChangesRequest_Since {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *StreamChangesRequest) GetSinceZxid() uint64 {
+	if x != nil {
+		if x, ok := x.Since.(*StreamChangesRequest_SinceZxid); ok {
+			return x.SinceZxid
+		}
+	}
+	return 0
+}
+
+func (x *StreamChangesRequest) GetSinceTimeMs() int64 {
+	if x != nil {
+		if x, ok := x.Since.(*StreamChangesRequest_SinceTimeMs); ok {
+			return x.SinceTimeMs
+		}
+	}
+	return 0
+}
+
+func (x *StreamChangesRequest) GetFromDisk() bool {
+	if x != nil {
+		return x.FromDisk
+	}
+	return false
+}
+
+func (x *StreamChangesRequest) GetOptions() *RequestOptions {
+	if x != nil {
+		return x.Options
+	}
+	return nil
+}
+
+type isStreamChangesRequest_Since interface {
+	isStreamChangesRequest_Since()
+}
+
+type StreamChangesRequest_SinceZxid struct {
+	// Stream only the changes after this txn.
+	SinceZxid uint64 `protobuf:"varint,6,opt,name=since_zxid,json=sinceZxid,proto3,oneof"`
+}
+
+type StreamChangesRequest_SinceTimeMs struct {
+	// Stream only the changes after this time, in milliseconds since the Unix epoch.
+	SinceTimeMs int64 `protobuf:"varint,7,opt,name=since_time_ms,json=sinceTimeMs,proto3,oneof"`
+}
+
+func (*StreamChangesRequest_SinceZxid) isStreamChangesRequest_Since() {}
+
+func (*StreamChangesRequest_SinceTimeMs) isStreamChangesRequest_Since() {}
+
+// See ZnodeService.StreamChanges. It has either a page or the progress.
+type StreamChangesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The state of the server when it sent this message.
+	Header *ReplyHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// Has no header. The last page has no `next_before_zxid`, and its `since_zxid` says how far back the stream is
+	// complete.
+	Page *ListChangesResponse `protobuf:"bytes,2,opt,name=page,proto3" json:"page,omitempty"`
+	// The server is reading its log.
+	Progress      *LogProgress `protobuf:"bytes,3,opt,name=progress,proto3" json:"progress,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StreamChangesResponse) Reset() {
+	*x = StreamChangesResponse{}
+	mi := &file_quorate_v1_znode_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StreamChangesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StreamChangesResponse) ProtoMessage() {}
+
+func (x *StreamChangesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_znode_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StreamChangesResponse.ProtoReflect.Descriptor instead.
+func (*StreamChangesResponse) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *StreamChangesResponse) GetHeader() *ReplyHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *StreamChangesResponse) GetPage() *ListChangesResponse {
+	if x != nil {
+		return x.Page
+	}
+	return nil
+}
+
+func (x *StreamChangesResponse) GetProgress() *LogProgress {
+	if x != nil {
+		return x.Progress
+	}
+	return nil
+}
+
 // Who has made a txn.
 type Author struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1996,7 +2314,7 @@ type Author struct {
 
 func (x *Author) Reset() {
 	*x = Author{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[21]
+	mi := &file_quorate_v1_znode_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2008,7 +2326,7 @@ func (x *Author) String() string {
 func (*Author) ProtoMessage() {}
 
 func (x *Author) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[21]
+	mi := &file_quorate_v1_znode_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2021,7 +2339,7 @@ func (x *Author) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Author.ProtoReflect.Descriptor instead.
 func (*Author) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{21}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Author) GetKind() AuthorKind {
@@ -2051,7 +2369,7 @@ type GetAclRequest struct {
 
 func (x *GetAclRequest) Reset() {
 	*x = GetAclRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[22]
+	mi := &file_quorate_v1_znode_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2063,7 +2381,7 @@ func (x *GetAclRequest) String() string {
 func (*GetAclRequest) ProtoMessage() {}
 
 func (x *GetAclRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[22]
+	mi := &file_quorate_v1_znode_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2076,7 +2394,7 @@ func (x *GetAclRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAclRequest.ProtoReflect.Descriptor instead.
 func (*GetAclRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{22}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *GetAclRequest) GetPath() string {
@@ -2108,7 +2426,7 @@ type GetAclResponse struct {
 
 func (x *GetAclResponse) Reset() {
 	*x = GetAclResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[23]
+	mi := &file_quorate_v1_znode_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2120,7 +2438,7 @@ func (x *GetAclResponse) String() string {
 func (*GetAclResponse) ProtoMessage() {}
 
 func (x *GetAclResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[23]
+	mi := &file_quorate_v1_znode_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2133,7 +2451,7 @@ func (x *GetAclResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAclResponse.ProtoReflect.Descriptor instead.
 func (*GetAclResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{23}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *GetAclResponse) GetHeader() *ReplyHeader {
@@ -2179,7 +2497,7 @@ type SetAclRequest struct {
 
 func (x *SetAclRequest) Reset() {
 	*x = SetAclRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[24]
+	mi := &file_quorate_v1_znode_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2191,7 +2509,7 @@ func (x *SetAclRequest) String() string {
 func (*SetAclRequest) ProtoMessage() {}
 
 func (x *SetAclRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[24]
+	mi := &file_quorate_v1_znode_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2204,7 +2522,7 @@ func (x *SetAclRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAclRequest.ProtoReflect.Descriptor instead.
 func (*SetAclRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{24}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SetAclRequest) GetPath() string {
@@ -2284,7 +2602,7 @@ type SetAclResponse struct {
 
 func (x *SetAclResponse) Reset() {
 	*x = SetAclResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[25]
+	mi := &file_quorate_v1_znode_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2296,7 +2614,7 @@ func (x *SetAclResponse) String() string {
 func (*SetAclResponse) ProtoMessage() {}
 
 func (x *SetAclResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[25]
+	mi := &file_quorate_v1_znode_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2309,7 +2627,7 @@ func (x *SetAclResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAclResponse.ProtoReflect.Descriptor instead.
 func (*SetAclResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{25}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *SetAclResponse) GetHeader() *ReplyHeader {
@@ -2345,7 +2663,7 @@ type CheckRequest struct {
 
 func (x *CheckRequest) Reset() {
 	*x = CheckRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[26]
+	mi := &file_quorate_v1_znode_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2357,7 +2675,7 @@ func (x *CheckRequest) String() string {
 func (*CheckRequest) ProtoMessage() {}
 
 func (x *CheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[26]
+	mi := &file_quorate_v1_znode_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2370,7 +2688,7 @@ func (x *CheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRequest.ProtoReflect.Descriptor instead.
 func (*CheckRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{26}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CheckRequest) GetPath() string {
@@ -2448,7 +2766,7 @@ type CheckResponse struct {
 
 func (x *CheckResponse) Reset() {
 	*x = CheckResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[27]
+	mi := &file_quorate_v1_znode_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2460,7 +2778,7 @@ func (x *CheckResponse) String() string {
 func (*CheckResponse) ProtoMessage() {}
 
 func (x *CheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[27]
+	mi := &file_quorate_v1_znode_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2473,7 +2791,7 @@ func (x *CheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckResponse.ProtoReflect.Descriptor instead.
 func (*CheckResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{27}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{30}
 }
 
 // See ZnodeService.Multi.
@@ -2489,7 +2807,7 @@ type MultiRequest struct {
 
 func (x *MultiRequest) Reset() {
 	*x = MultiRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[28]
+	mi := &file_quorate_v1_znode_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2501,7 +2819,7 @@ func (x *MultiRequest) String() string {
 func (*MultiRequest) ProtoMessage() {}
 
 func (x *MultiRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[28]
+	mi := &file_quorate_v1_znode_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2514,7 +2832,7 @@ func (x *MultiRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MultiRequest.ProtoReflect.Descriptor instead.
 func (*MultiRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{28}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *MultiRequest) GetOperations() []*MultiOperation {
@@ -2550,7 +2868,7 @@ type MultiOperation struct {
 
 func (x *MultiOperation) Reset() {
 	*x = MultiOperation{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[29]
+	mi := &file_quorate_v1_znode_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2562,7 +2880,7 @@ func (x *MultiOperation) String() string {
 func (*MultiOperation) ProtoMessage() {}
 
 func (x *MultiOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[29]
+	mi := &file_quorate_v1_znode_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2575,7 +2893,7 @@ func (x *MultiOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MultiOperation.ProtoReflect.Descriptor instead.
 func (*MultiOperation) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{29}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *MultiOperation) GetOperation() isMultiOperation_Operation {
@@ -2684,7 +3002,7 @@ type MultiResponse struct {
 
 func (x *MultiResponse) Reset() {
 	*x = MultiResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[30]
+	mi := &file_quorate_v1_znode_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2696,7 +3014,7 @@ func (x *MultiResponse) String() string {
 func (*MultiResponse) ProtoMessage() {}
 
 func (x *MultiResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[30]
+	mi := &file_quorate_v1_znode_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2709,7 +3027,7 @@ func (x *MultiResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MultiResponse.ProtoReflect.Descriptor instead.
 func (*MultiResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{30}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *MultiResponse) GetHeader() *ReplyHeader {
@@ -2757,7 +3075,7 @@ type MultiResult struct {
 
 func (x *MultiResult) Reset() {
 	*x = MultiResult{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[31]
+	mi := &file_quorate_v1_znode_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2769,7 +3087,7 @@ func (x *MultiResult) String() string {
 func (*MultiResult) ProtoMessage() {}
 
 func (x *MultiResult) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[31]
+	mi := &file_quorate_v1_znode_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2782,7 +3100,7 @@ func (x *MultiResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MultiResult.ProtoReflect.Descriptor instead.
 func (*MultiResult) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{31}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *MultiResult) GetResult() isMultiResult_Result {
@@ -2969,7 +3287,7 @@ type MultiReadRequest struct {
 
 func (x *MultiReadRequest) Reset() {
 	*x = MultiReadRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[32]
+	mi := &file_quorate_v1_znode_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2981,7 +3299,7 @@ func (x *MultiReadRequest) String() string {
 func (*MultiReadRequest) ProtoMessage() {}
 
 func (x *MultiReadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[32]
+	mi := &file_quorate_v1_znode_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2994,7 +3312,7 @@ func (x *MultiReadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MultiReadRequest.ProtoReflect.Descriptor instead.
 func (*MultiReadRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{32}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *MultiReadRequest) GetOperations() []*ReadOperation {
@@ -3029,7 +3347,7 @@ type ReadOperation struct {
 
 func (x *ReadOperation) Reset() {
 	*x = ReadOperation{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[33]
+	mi := &file_quorate_v1_znode_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3041,7 +3359,7 @@ func (x *ReadOperation) String() string {
 func (*ReadOperation) ProtoMessage() {}
 
 func (x *ReadOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[33]
+	mi := &file_quorate_v1_znode_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3054,7 +3372,7 @@ func (x *ReadOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadOperation.ProtoReflect.Descriptor instead.
 func (*ReadOperation) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{33}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ReadOperation) GetOperation() isReadOperation_Operation {
@@ -3145,7 +3463,7 @@ type MultiReadResponse struct {
 
 func (x *MultiReadResponse) Reset() {
 	*x = MultiReadResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[34]
+	mi := &file_quorate_v1_znode_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3157,7 +3475,7 @@ func (x *MultiReadResponse) String() string {
 func (*MultiReadResponse) ProtoMessage() {}
 
 func (x *MultiReadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[34]
+	mi := &file_quorate_v1_znode_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3170,7 +3488,7 @@ func (x *MultiReadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MultiReadResponse.ProtoReflect.Descriptor instead.
 func (*MultiReadResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{34}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *MultiReadResponse) GetHeader() *ReplyHeader {
@@ -3198,7 +3516,7 @@ type SyncRequest struct {
 
 func (x *SyncRequest) Reset() {
 	*x = SyncRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[35]
+	mi := &file_quorate_v1_znode_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3210,7 +3528,7 @@ func (x *SyncRequest) String() string {
 func (*SyncRequest) ProtoMessage() {}
 
 func (x *SyncRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[35]
+	mi := &file_quorate_v1_znode_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3223,7 +3541,7 @@ func (x *SyncRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncRequest.ProtoReflect.Descriptor instead.
 func (*SyncRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{35}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SyncRequest) GetOptions() *RequestOptions {
@@ -3244,7 +3562,7 @@ type SyncResponse struct {
 
 func (x *SyncResponse) Reset() {
 	*x = SyncResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[36]
+	mi := &file_quorate_v1_znode_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3256,7 +3574,7 @@ func (x *SyncResponse) String() string {
 func (*SyncResponse) ProtoMessage() {}
 
 func (x *SyncResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[36]
+	mi := &file_quorate_v1_znode_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3269,7 +3587,7 @@ func (x *SyncResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncResponse.ProtoReflect.Descriptor instead.
 func (*SyncResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{36}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SyncResponse) GetHeader() *ReplyHeader {
@@ -3293,7 +3611,7 @@ type GetEphemeralsRequest struct {
 
 func (x *GetEphemeralsRequest) Reset() {
 	*x = GetEphemeralsRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[37]
+	mi := &file_quorate_v1_znode_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3305,7 +3623,7 @@ func (x *GetEphemeralsRequest) String() string {
 func (*GetEphemeralsRequest) ProtoMessage() {}
 
 func (x *GetEphemeralsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[37]
+	mi := &file_quorate_v1_znode_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3318,7 +3636,7 @@ func (x *GetEphemeralsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetEphemeralsRequest.ProtoReflect.Descriptor instead.
 func (*GetEphemeralsRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{37}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *GetEphemeralsRequest) GetPrefix() string {
@@ -3348,7 +3666,7 @@ type GetEphemeralsResponse struct {
 
 func (x *GetEphemeralsResponse) Reset() {
 	*x = GetEphemeralsResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[38]
+	mi := &file_quorate_v1_znode_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3360,7 +3678,7 @@ func (x *GetEphemeralsResponse) String() string {
 func (*GetEphemeralsResponse) ProtoMessage() {}
 
 func (x *GetEphemeralsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[38]
+	mi := &file_quorate_v1_znode_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3373,7 +3691,7 @@ func (x *GetEphemeralsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetEphemeralsResponse.ProtoReflect.Descriptor instead.
 func (*GetEphemeralsResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{38}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *GetEphemeralsResponse) GetHeader() *ReplyHeader {
@@ -3403,7 +3721,7 @@ type CheckAccessRequest struct {
 
 func (x *CheckAccessRequest) Reset() {
 	*x = CheckAccessRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[39]
+	mi := &file_quorate_v1_znode_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3415,7 +3733,7 @@ func (x *CheckAccessRequest) String() string {
 func (*CheckAccessRequest) ProtoMessage() {}
 
 func (x *CheckAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[39]
+	mi := &file_quorate_v1_znode_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3428,7 +3746,7 @@ func (x *CheckAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAccessRequest.ProtoReflect.Descriptor instead.
 func (*CheckAccessRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{39}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CheckAccessRequest) GetPath() string {
@@ -3461,7 +3779,7 @@ type CheckAccessResponse struct {
 
 func (x *CheckAccessResponse) Reset() {
 	*x = CheckAccessResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[40]
+	mi := &file_quorate_v1_znode_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3473,7 +3791,7 @@ func (x *CheckAccessResponse) String() string {
 func (*CheckAccessResponse) ProtoMessage() {}
 
 func (x *CheckAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[40]
+	mi := &file_quorate_v1_znode_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3486,7 +3804,7 @@ func (x *CheckAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAccessResponse.ProtoReflect.Descriptor instead.
 func (*CheckAccessResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{40}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CheckAccessResponse) GetHeader() *ReplyHeader {
@@ -3527,7 +3845,7 @@ type ExplainAccessRequest struct {
 
 func (x *ExplainAccessRequest) Reset() {
 	*x = ExplainAccessRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[41]
+	mi := &file_quorate_v1_znode_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3539,7 +3857,7 @@ func (x *ExplainAccessRequest) String() string {
 func (*ExplainAccessRequest) ProtoMessage() {}
 
 func (x *ExplainAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[41]
+	mi := &file_quorate_v1_znode_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3552,7 +3870,7 @@ func (x *ExplainAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainAccessRequest.ProtoReflect.Descriptor instead.
 func (*ExplainAccessRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{41}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ExplainAccessRequest) GetPath() string {
@@ -3599,7 +3917,7 @@ type ExplainAccessResponse struct {
 
 func (x *ExplainAccessResponse) Reset() {
 	*x = ExplainAccessResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[42]
+	mi := &file_quorate_v1_znode_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3611,7 +3929,7 @@ func (x *ExplainAccessResponse) String() string {
 func (*ExplainAccessResponse) ProtoMessage() {}
 
 func (x *ExplainAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[42]
+	mi := &file_quorate_v1_znode_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3624,7 +3942,7 @@ func (x *ExplainAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainAccessResponse.ProtoReflect.Descriptor instead.
 func (*ExplainAccessResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{42}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ExplainAccessResponse) GetHeader() *ReplyHeader {
@@ -3693,7 +4011,7 @@ type CallerGrant struct {
 
 func (x *CallerGrant) Reset() {
 	*x = CallerGrant{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[43]
+	mi := &file_quorate_v1_znode_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3705,7 +4023,7 @@ func (x *CallerGrant) String() string {
 func (*CallerGrant) ProtoMessage() {}
 
 func (x *CallerGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[43]
+	mi := &file_quorate_v1_znode_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3718,7 +4036,7 @@ func (x *CallerGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallerGrant.ProtoReflect.Descriptor instead.
 func (*CallerGrant) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{43}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *CallerGrant) GetTo() string {
@@ -3765,7 +4083,7 @@ type Verdict struct {
 
 func (x *Verdict) Reset() {
 	*x = Verdict{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[44]
+	mi := &file_quorate_v1_znode_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3777,7 +4095,7 @@ func (x *Verdict) String() string {
 func (*Verdict) ProtoMessage() {}
 
 func (x *Verdict) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[44]
+	mi := &file_quorate_v1_znode_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3790,7 +4108,7 @@ func (x *Verdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verdict.ProtoReflect.Descriptor instead.
 func (*Verdict) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{44}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Verdict) GetAction() string {
@@ -3827,7 +4145,7 @@ type CountDescendantsRequest struct {
 
 func (x *CountDescendantsRequest) Reset() {
 	*x = CountDescendantsRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[45]
+	mi := &file_quorate_v1_znode_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3839,7 +4157,7 @@ func (x *CountDescendantsRequest) String() string {
 func (*CountDescendantsRequest) ProtoMessage() {}
 
 func (x *CountDescendantsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[45]
+	mi := &file_quorate_v1_znode_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3852,7 +4170,7 @@ func (x *CountDescendantsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountDescendantsRequest.ProtoReflect.Descriptor instead.
 func (*CountDescendantsRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{45}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CountDescendantsRequest) GetPath() string {
@@ -3882,7 +4200,7 @@ type CountDescendantsResponse struct {
 
 func (x *CountDescendantsResponse) Reset() {
 	*x = CountDescendantsResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[46]
+	mi := &file_quorate_v1_znode_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3894,7 +4212,7 @@ func (x *CountDescendantsResponse) String() string {
 func (*CountDescendantsResponse) ProtoMessage() {}
 
 func (x *CountDescendantsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[46]
+	mi := &file_quorate_v1_znode_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3907,7 +4225,7 @@ func (x *CountDescendantsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountDescendantsResponse.ProtoReflect.Descriptor instead.
 func (*CountDescendantsResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{46}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CountDescendantsResponse) GetHeader() *ReplyHeader {
@@ -3939,7 +4257,7 @@ type GetSizeRequest struct {
 
 func (x *GetSizeRequest) Reset() {
 	*x = GetSizeRequest{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[47]
+	mi := &file_quorate_v1_znode_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3951,7 +4269,7 @@ func (x *GetSizeRequest) String() string {
 func (*GetSizeRequest) ProtoMessage() {}
 
 func (x *GetSizeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[47]
+	mi := &file_quorate_v1_znode_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3964,7 +4282,7 @@ func (x *GetSizeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSizeRequest.ProtoReflect.Descriptor instead.
 func (*GetSizeRequest) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{47}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *GetSizeRequest) GetPath() string {
@@ -4005,7 +4323,7 @@ type GetSizeResponse struct {
 
 func (x *GetSizeResponse) Reset() {
 	*x = GetSizeResponse{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[48]
+	mi := &file_quorate_v1_znode_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4017,7 +4335,7 @@ func (x *GetSizeResponse) String() string {
 func (*GetSizeResponse) ProtoMessage() {}
 
 func (x *GetSizeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[48]
+	mi := &file_quorate_v1_znode_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4030,7 +4348,7 @@ func (x *GetSizeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSizeResponse.ProtoReflect.Descriptor instead.
 func (*GetSizeResponse) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{48}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *GetSizeResponse) GetHeader() *ReplyHeader {
@@ -4076,7 +4394,7 @@ type Size struct {
 
 func (x *Size) Reset() {
 	*x = Size{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[49]
+	mi := &file_quorate_v1_znode_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4088,7 +4406,7 @@ func (x *Size) String() string {
 func (*Size) ProtoMessage() {}
 
 func (x *Size) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[49]
+	mi := &file_quorate_v1_znode_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4101,7 +4419,7 @@ func (x *Size) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Size.ProtoReflect.Descriptor instead.
 func (*Size) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{49}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Size) GetZnodes() uint64 {
@@ -4140,7 +4458,7 @@ type ChildSize struct {
 
 func (x *ChildSize) Reset() {
 	*x = ChildSize{}
-	mi := &file_quorate_v1_znode_proto_msgTypes[50]
+	mi := &file_quorate_v1_znode_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4152,7 +4470,7 @@ func (x *ChildSize) String() string {
 func (*ChildSize) ProtoMessage() {}
 
 func (x *ChildSize) ProtoReflect() protoreflect.Message {
-	mi := &file_quorate_v1_znode_proto_msgTypes[50]
+	mi := &file_quorate_v1_znode_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4165,7 +4483,7 @@ func (x *ChildSize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChildSize.ProtoReflect.Descriptor instead.
 func (*ChildSize) Descriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{50}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ChildSize) GetPath() string {
@@ -4283,7 +4601,7 @@ const file_quorate_v1_znode_proto_rawDesc = "" +
 	"\x04stat\x18\x02 \x01(\v2\x10.quorate.v1.StatH\x00R\x04stat\x88\x01\x01\x12\x17\n" +
 	"\x04data\x18\x03 \x01(\fH\x01R\x04data\x88\x01\x01B\a\n" +
 	"\x05_statB\a\n" +
-	"\x05_data\"\xb2\x02\n" +
+	"\x05_data\"\xcf\x02\n" +
 	"\x11StreamTreeRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1b\n" +
 	"\twith_data\x18\x02 \x01(\bR\bwithData\x12\x19\n" +
@@ -4292,21 +4610,26 @@ const file_quorate_v1_znode_proto_rawDesc = "" +
 	"\bfor_copy\x18\x05 \x01(\bR\aforCopy\x12\x19\n" +
 	"\aat_zxid\x18\x06 \x01(\x04H\x00R\x06atZxid\x12\x1e\n" +
 	"\n" +
-	"at_time_ms\x18\a \x01(\x03H\x00R\batTimeMs\x129\n" +
+	"at_time_ms\x18\a \x01(\x03H\x00R\batTimeMs\x12\x1b\n" +
+	"\tfrom_disk\x18\b \x01(\bR\bfromDisk\x129\n" +
 	"\aoptions\x18\x0f \x01(\v2\x1a.quorate.v1.RequestOptionsH\x02R\aoptions\x88\x01\x01B\x04\n" +
 	"\x02atB\f\n" +
 	"\n" +
 	"_depth_maxB\n" +
 	"\n" +
-	"\b_options\"\xc6\x01\n" +
+	"\b_options\"\xfb\x01\n" +
 	"\x12StreamTreeResponse\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.quorate.v1.ReplyHeaderR\x06header\x12\x12\n" +
 	"\x04zxid\x18\x02 \x01(\x04R\x04zxid\x12*\n" +
 	"\x05nodes\x18\x03 \x03(\v2\x14.quorate.v1.TreeNodeR\x05nodes\x12\x19\n" +
 	"\aat_zxid\x18\x04 \x01(\x04H\x00R\x06atZxid\x12\x1e\n" +
 	"\n" +
-	"at_time_ms\x18\x05 \x01(\x03H\x00R\batTimeMsB\x04\n" +
-	"\x02at\"\xd9\x01\n" +
+	"at_time_ms\x18\x05 \x01(\x03H\x00R\batTimeMs\x123\n" +
+	"\bprogress\x18\x06 \x01(\v2\x17.quorate.v1.LogProgressR\bprogressB\x04\n" +
+	"\x02at\"?\n" +
+	"\vLogProgress\x12\x16\n" +
+	"\x06queued\x18\x01 \x01(\bR\x06queued\x12\x18\n" +
+	"\apercent\x18\x02 \x01(\rR\apercent\"\xd9\x01\n" +
 	"\bTreeNode\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12$\n" +
 	"\x04stat\x18\x02 \x01(\v2\x10.quorate.v1.StatR\x04stat\x12\x17\n" +
@@ -4352,7 +4675,7 @@ const file_quorate_v1_znode_proto_rawDesc = "" +
 	"\aoptions\x18\x0f \x01(\v2\x1a.quorate.v1.RequestOptionsH\x01R\aoptions\x88\x01\x01B\x0e\n" +
 	"\f_before_zxidB\n" +
 	"\n" +
-	"\b_options\"\x97\x03\n" +
+	"\b_options\"\xac\x04\n" +
 	"\x13ListChangesResponse\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.quorate.v1.ReplyHeaderR\x06header\x12+\n" +
 	"\achanges\x18\x02 \x03(\v2\x11.quorate.v1.EventR\achanges\x12\x1d\n" +
@@ -4363,8 +4686,33 @@ const file_quorate_v1_znode_proto_rawDesc = "" +
 	"\trecursive\x18\x06 \x01(\bR\trecursive\x12\x19\n" +
 	"\btimes_ms\x18\a \x03(\x03R\atimesMs\x12,\n" +
 	"\aauthors\x18\b \x03(\v2\x12.quorate.v1.AuthorR\aauthors\x12,\n" +
-	"\x05modes\x18\t \x03(\x0e2\x16.quorate.v1.CreateModeR\x05modesB\x13\n" +
-	"\x11_next_before_zxid\"P\n" +
+	"\x05modes\x18\t \x03(\x0e2\x16.quorate.v1.CreateModeR\x05modes\x12'\n" +
+	"\rsince_time_ms\x18\n" +
+	" \x01(\x03H\x01R\vsinceTimeMs\x88\x01\x01\x12/\n" +
+	"\x14may_continue_on_disk\x18\v \x01(\bR\x11mayContinueOnDisk\x12'\n" +
+	"\x0freaches_outside\x18\f \x03(\bR\x0ereachesOutsideB\x13\n" +
+	"\x11_next_before_zxidB\x10\n" +
+	"\x0e_since_time_ms\"\xeb\x02\n" +
+	"\x14StreamChangesRequest\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12$\n" +
+	"\vbefore_zxid\x18\x02 \x01(\x04H\x01R\n" +
+	"beforeZxid\x88\x01\x01\x12\x14\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x1c\n" +
+	"\trecursive\x18\x04 \x01(\bR\trecursive\x12!\n" +
+	"\fbefore_index\x18\x05 \x01(\rR\vbeforeIndex\x12\x1f\n" +
+	"\n" +
+	"since_zxid\x18\x06 \x01(\x04H\x00R\tsinceZxid\x12$\n" +
+	"\rsince_time_ms\x18\a \x01(\x03H\x00R\vsinceTimeMs\x12\x1b\n" +
+	"\tfrom_disk\x18\b \x01(\bR\bfromDisk\x129\n" +
+	"\aoptions\x18\x0f \x01(\v2\x1a.quorate.v1.RequestOptionsH\x02R\aoptions\x88\x01\x01B\a\n" +
+	"\x05sinceB\x0e\n" +
+	"\f_before_zxidB\n" +
+	"\n" +
+	"\b_options\"\xb2\x01\n" +
+	"\x15StreamChangesResponse\x12/\n" +
+	"\x06header\x18\x01 \x01(\v2\x17.quorate.v1.ReplyHeaderR\x06header\x123\n" +
+	"\x04page\x18\x02 \x01(\v2\x1f.quorate.v1.ListChangesResponseR\x04page\x123\n" +
+	"\bprogress\x18\x03 \x01(\v2\x17.quorate.v1.LogProgressR\bprogress\"P\n" +
 	"\x06Author\x12*\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x16.quorate.v1.AuthorKindR\x04kind\x12\x1a\n" +
 	"\bidentity\x18\x02 \x01(\tR\bidentity\"j\n" +
@@ -4538,8 +4886,7 @@ const file_quorate_v1_znode_proto_rawDesc = "" +
 	"\x16AUTHOR_KIND_UNVERIFIED\x10\x02\x12\x19\n" +
 	"\x15AUTHOR_KIND_ANONYMOUS\x10\x03\x12\x16\n" +
 	"\x12AUTHOR_KIND_EXPIRY\x10\x04\x12\x16\n" +
-	"\x12AUTHOR_KIND_SERVER\x10\x052\xe6\n" +
-	"\n" +
+	"\x12AUTHOR_KIND_SERVER\x10\x052\xbe\v\n" +
 	"\fZnodeService\x12?\n" +
 	"\x06Create\x12\x19.quorate.v1.CreateRequest\x1a\x1a.quorate.v1.CreateResponse\x126\n" +
 	"\x03Get\x12\x16.quorate.v1.GetRequest\x1a\x17.quorate.v1.GetResponse\x12?\n" +
@@ -4550,7 +4897,8 @@ const file_quorate_v1_znode_proto_rawDesc = "" +
 	"\n" +
 	"StreamTree\x12\x1d.quorate.v1.StreamTreeRequest\x1a\x1e.quorate.v1.StreamTreeResponse0\x01\x12A\n" +
 	"\x06Search\x12\x19.quorate.v1.SearchRequest\x1a\x1a.quorate.v1.SearchResponse0\x01\x12N\n" +
-	"\vListChanges\x12\x1e.quorate.v1.ListChangesRequest\x1a\x1f.quorate.v1.ListChangesResponse\x12?\n" +
+	"\vListChanges\x12\x1e.quorate.v1.ListChangesRequest\x1a\x1f.quorate.v1.ListChangesResponse\x12V\n" +
+	"\rStreamChanges\x12 .quorate.v1.StreamChangesRequest\x1a!.quorate.v1.StreamChangesResponse0\x01\x12?\n" +
 	"\x06GetAcl\x12\x19.quorate.v1.GetAclRequest\x1a\x1a.quorate.v1.GetAclResponse\x12?\n" +
 	"\x06SetAcl\x12\x19.quorate.v1.SetAclRequest\x1a\x1a.quorate.v1.SetAclResponse\x12<\n" +
 	"\x05Multi\x12\x18.quorate.v1.MultiRequest\x1a\x19.quorate.v1.MultiResponse\x12H\n" +
@@ -4575,7 +4923,7 @@ func file_quorate_v1_znode_proto_rawDescGZIP() []byte {
 }
 
 var file_quorate_v1_znode_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_quorate_v1_znode_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
+var file_quorate_v1_znode_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
 var file_quorate_v1_znode_proto_goTypes = []any{
 	(SearchTarget)(0),                // 0: quorate.v1.SearchTarget
 	(AuthorKind)(0),                  // 1: quorate.v1.AuthorKind
@@ -4594,187 +4942,197 @@ var file_quorate_v1_znode_proto_goTypes = []any{
 	(*Child)(nil),                    // 14: quorate.v1.Child
 	(*StreamTreeRequest)(nil),        // 15: quorate.v1.StreamTreeRequest
 	(*StreamTreeResponse)(nil),       // 16: quorate.v1.StreamTreeResponse
-	(*TreeNode)(nil),                 // 17: quorate.v1.TreeNode
-	(*SearchRequest)(nil),            // 18: quorate.v1.SearchRequest
-	(*SearchResponse)(nil),           // 19: quorate.v1.SearchResponse
-	(*SearchMatch)(nil),              // 20: quorate.v1.SearchMatch
-	(*ListChangesRequest)(nil),       // 21: quorate.v1.ListChangesRequest
-	(*ListChangesResponse)(nil),      // 22: quorate.v1.ListChangesResponse
-	(*Author)(nil),                   // 23: quorate.v1.Author
-	(*GetAclRequest)(nil),            // 24: quorate.v1.GetAclRequest
-	(*GetAclResponse)(nil),           // 25: quorate.v1.GetAclResponse
-	(*SetAclRequest)(nil),            // 26: quorate.v1.SetAclRequest
-	(*SetAclResponse)(nil),           // 27: quorate.v1.SetAclResponse
-	(*CheckRequest)(nil),             // 28: quorate.v1.CheckRequest
-	(*CheckResponse)(nil),            // 29: quorate.v1.CheckResponse
-	(*MultiRequest)(nil),             // 30: quorate.v1.MultiRequest
-	(*MultiOperation)(nil),           // 31: quorate.v1.MultiOperation
-	(*MultiResponse)(nil),            // 32: quorate.v1.MultiResponse
-	(*MultiResult)(nil),              // 33: quorate.v1.MultiResult
-	(*MultiReadRequest)(nil),         // 34: quorate.v1.MultiReadRequest
-	(*ReadOperation)(nil),            // 35: quorate.v1.ReadOperation
-	(*MultiReadResponse)(nil),        // 36: quorate.v1.MultiReadResponse
-	(*SyncRequest)(nil),              // 37: quorate.v1.SyncRequest
-	(*SyncResponse)(nil),             // 38: quorate.v1.SyncResponse
-	(*GetEphemeralsRequest)(nil),     // 39: quorate.v1.GetEphemeralsRequest
-	(*GetEphemeralsResponse)(nil),    // 40: quorate.v1.GetEphemeralsResponse
-	(*CheckAccessRequest)(nil),       // 41: quorate.v1.CheckAccessRequest
-	(*CheckAccessResponse)(nil),      // 42: quorate.v1.CheckAccessResponse
-	(*ExplainAccessRequest)(nil),     // 43: quorate.v1.ExplainAccessRequest
-	(*ExplainAccessResponse)(nil),    // 44: quorate.v1.ExplainAccessResponse
-	(*CallerGrant)(nil),              // 45: quorate.v1.CallerGrant
-	(*Verdict)(nil),                  // 46: quorate.v1.Verdict
-	(*CountDescendantsRequest)(nil),  // 47: quorate.v1.CountDescendantsRequest
-	(*CountDescendantsResponse)(nil), // 48: quorate.v1.CountDescendantsResponse
-	(*GetSizeRequest)(nil),           // 49: quorate.v1.GetSizeRequest
-	(*GetSizeResponse)(nil),          // 50: quorate.v1.GetSizeResponse
-	(*Size)(nil),                     // 51: quorate.v1.Size
-	(*ChildSize)(nil),                // 52: quorate.v1.ChildSize
-	(CreateMode)(0),                  // 53: quorate.v1.CreateMode
-	(*Acl)(nil),                      // 54: quorate.v1.Acl
-	(*RequestOptions)(nil),           // 55: quorate.v1.RequestOptions
-	(*ReplyHeader)(nil),              // 56: quorate.v1.ReplyHeader
-	(*Stat)(nil),                     // 57: quorate.v1.Stat
-	(*Event)(nil),                    // 58: quorate.v1.Event
-	(*Error)(nil),                    // 59: quorate.v1.Error
-	(*AclEntry)(nil),                 // 60: quorate.v1.AclEntry
+	(*LogProgress)(nil),              // 17: quorate.v1.LogProgress
+	(*TreeNode)(nil),                 // 18: quorate.v1.TreeNode
+	(*SearchRequest)(nil),            // 19: quorate.v1.SearchRequest
+	(*SearchResponse)(nil),           // 20: quorate.v1.SearchResponse
+	(*SearchMatch)(nil),              // 21: quorate.v1.SearchMatch
+	(*ListChangesRequest)(nil),       // 22: quorate.v1.ListChangesRequest
+	(*ListChangesResponse)(nil),      // 23: quorate.v1.ListChangesResponse
+	(*StreamChangesRequest)(nil),     // 24: quorate.v1.StreamChangesRequest
+	(*StreamChangesResponse)(nil),    // 25: quorate.v1.StreamChangesResponse
+	(*Author)(nil),                   // 26: quorate.v1.Author
+	(*GetAclRequest)(nil),            // 27: quorate.v1.GetAclRequest
+	(*GetAclResponse)(nil),           // 28: quorate.v1.GetAclResponse
+	(*SetAclRequest)(nil),            // 29: quorate.v1.SetAclRequest
+	(*SetAclResponse)(nil),           // 30: quorate.v1.SetAclResponse
+	(*CheckRequest)(nil),             // 31: quorate.v1.CheckRequest
+	(*CheckResponse)(nil),            // 32: quorate.v1.CheckResponse
+	(*MultiRequest)(nil),             // 33: quorate.v1.MultiRequest
+	(*MultiOperation)(nil),           // 34: quorate.v1.MultiOperation
+	(*MultiResponse)(nil),            // 35: quorate.v1.MultiResponse
+	(*MultiResult)(nil),              // 36: quorate.v1.MultiResult
+	(*MultiReadRequest)(nil),         // 37: quorate.v1.MultiReadRequest
+	(*ReadOperation)(nil),            // 38: quorate.v1.ReadOperation
+	(*MultiReadResponse)(nil),        // 39: quorate.v1.MultiReadResponse
+	(*SyncRequest)(nil),              // 40: quorate.v1.SyncRequest
+	(*SyncResponse)(nil),             // 41: quorate.v1.SyncResponse
+	(*GetEphemeralsRequest)(nil),     // 42: quorate.v1.GetEphemeralsRequest
+	(*GetEphemeralsResponse)(nil),    // 43: quorate.v1.GetEphemeralsResponse
+	(*CheckAccessRequest)(nil),       // 44: quorate.v1.CheckAccessRequest
+	(*CheckAccessResponse)(nil),      // 45: quorate.v1.CheckAccessResponse
+	(*ExplainAccessRequest)(nil),     // 46: quorate.v1.ExplainAccessRequest
+	(*ExplainAccessResponse)(nil),    // 47: quorate.v1.ExplainAccessResponse
+	(*CallerGrant)(nil),              // 48: quorate.v1.CallerGrant
+	(*Verdict)(nil),                  // 49: quorate.v1.Verdict
+	(*CountDescendantsRequest)(nil),  // 50: quorate.v1.CountDescendantsRequest
+	(*CountDescendantsResponse)(nil), // 51: quorate.v1.CountDescendantsResponse
+	(*GetSizeRequest)(nil),           // 52: quorate.v1.GetSizeRequest
+	(*GetSizeResponse)(nil),          // 53: quorate.v1.GetSizeResponse
+	(*Size)(nil),                     // 54: quorate.v1.Size
+	(*ChildSize)(nil),                // 55: quorate.v1.ChildSize
+	(CreateMode)(0),                  // 56: quorate.v1.CreateMode
+	(*Acl)(nil),                      // 57: quorate.v1.Acl
+	(*RequestOptions)(nil),           // 58: quorate.v1.RequestOptions
+	(*ReplyHeader)(nil),              // 59: quorate.v1.ReplyHeader
+	(*Stat)(nil),                     // 60: quorate.v1.Stat
+	(*Event)(nil),                    // 61: quorate.v1.Event
+	(*Error)(nil),                    // 62: quorate.v1.Error
+	(*AclEntry)(nil),                 // 63: quorate.v1.AclEntry
 }
 var file_quorate_v1_znode_proto_depIdxs = []int32{
-	53,  // 0: quorate.v1.CreateRequest.mode:type_name -> quorate.v1.CreateMode
-	54,  // 1: quorate.v1.CreateRequest.acl:type_name -> quorate.v1.Acl
-	55,  // 2: quorate.v1.CreateRequest.options:type_name -> quorate.v1.RequestOptions
-	56,  // 3: quorate.v1.CreateResponse.header:type_name -> quorate.v1.ReplyHeader
-	57,  // 4: quorate.v1.CreateResponse.stat:type_name -> quorate.v1.Stat
-	55,  // 5: quorate.v1.GetRequest.options:type_name -> quorate.v1.RequestOptions
-	56,  // 6: quorate.v1.GetResponse.header:type_name -> quorate.v1.ReplyHeader
-	57,  // 7: quorate.v1.GetResponse.stat:type_name -> quorate.v1.Stat
-	55,  // 8: quorate.v1.ExistsRequest.options:type_name -> quorate.v1.RequestOptions
-	56,  // 9: quorate.v1.ExistsResponse.header:type_name -> quorate.v1.ReplyHeader
-	57,  // 10: quorate.v1.ExistsResponse.stat:type_name -> quorate.v1.Stat
-	54,  // 11: quorate.v1.SetDataRequest.acl:type_name -> quorate.v1.Acl
-	55,  // 12: quorate.v1.SetDataRequest.options:type_name -> quorate.v1.RequestOptions
-	56,  // 13: quorate.v1.SetDataResponse.header:type_name -> quorate.v1.ReplyHeader
-	57,  // 14: quorate.v1.SetDataResponse.stat:type_name -> quorate.v1.Stat
-	55,  // 15: quorate.v1.DeleteRequest.options:type_name -> quorate.v1.RequestOptions
-	56,  // 16: quorate.v1.DeleteResponse.header:type_name -> quorate.v1.ReplyHeader
-	55,  // 17: quorate.v1.ListChildrenRequest.options:type_name -> quorate.v1.RequestOptions
-	56,  // 18: quorate.v1.ListChildrenResponse.header:type_name -> quorate.v1.ReplyHeader
+	56,  // 0: quorate.v1.CreateRequest.mode:type_name -> quorate.v1.CreateMode
+	57,  // 1: quorate.v1.CreateRequest.acl:type_name -> quorate.v1.Acl
+	58,  // 2: quorate.v1.CreateRequest.options:type_name -> quorate.v1.RequestOptions
+	59,  // 3: quorate.v1.CreateResponse.header:type_name -> quorate.v1.ReplyHeader
+	60,  // 4: quorate.v1.CreateResponse.stat:type_name -> quorate.v1.Stat
+	58,  // 5: quorate.v1.GetRequest.options:type_name -> quorate.v1.RequestOptions
+	59,  // 6: quorate.v1.GetResponse.header:type_name -> quorate.v1.ReplyHeader
+	60,  // 7: quorate.v1.GetResponse.stat:type_name -> quorate.v1.Stat
+	58,  // 8: quorate.v1.ExistsRequest.options:type_name -> quorate.v1.RequestOptions
+	59,  // 9: quorate.v1.ExistsResponse.header:type_name -> quorate.v1.ReplyHeader
+	60,  // 10: quorate.v1.ExistsResponse.stat:type_name -> quorate.v1.Stat
+	57,  // 11: quorate.v1.SetDataRequest.acl:type_name -> quorate.v1.Acl
+	58,  // 12: quorate.v1.SetDataRequest.options:type_name -> quorate.v1.RequestOptions
+	59,  // 13: quorate.v1.SetDataResponse.header:type_name -> quorate.v1.ReplyHeader
+	60,  // 14: quorate.v1.SetDataResponse.stat:type_name -> quorate.v1.Stat
+	58,  // 15: quorate.v1.DeleteRequest.options:type_name -> quorate.v1.RequestOptions
+	59,  // 16: quorate.v1.DeleteResponse.header:type_name -> quorate.v1.ReplyHeader
+	58,  // 17: quorate.v1.ListChildrenRequest.options:type_name -> quorate.v1.RequestOptions
+	59,  // 18: quorate.v1.ListChildrenResponse.header:type_name -> quorate.v1.ReplyHeader
 	14,  // 19: quorate.v1.ListChildrenResponse.children:type_name -> quorate.v1.Child
-	57,  // 20: quorate.v1.ListChildrenResponse.stat:type_name -> quorate.v1.Stat
-	57,  // 21: quorate.v1.Child.stat:type_name -> quorate.v1.Stat
-	55,  // 22: quorate.v1.StreamTreeRequest.options:type_name -> quorate.v1.RequestOptions
-	56,  // 23: quorate.v1.StreamTreeResponse.header:type_name -> quorate.v1.ReplyHeader
-	17,  // 24: quorate.v1.StreamTreeResponse.nodes:type_name -> quorate.v1.TreeNode
-	57,  // 25: quorate.v1.TreeNode.stat:type_name -> quorate.v1.Stat
-	54,  // 26: quorate.v1.TreeNode.acl:type_name -> quorate.v1.Acl
-	53,  // 27: quorate.v1.TreeNode.mode:type_name -> quorate.v1.CreateMode
-	0,   // 28: quorate.v1.SearchRequest.target:type_name -> quorate.v1.SearchTarget
-	55,  // 29: quorate.v1.SearchRequest.options:type_name -> quorate.v1.RequestOptions
-	56,  // 30: quorate.v1.SearchResponse.header:type_name -> quorate.v1.ReplyHeader
-	20,  // 31: quorate.v1.SearchResponse.matches:type_name -> quorate.v1.SearchMatch
-	57,  // 32: quorate.v1.SearchMatch.stat:type_name -> quorate.v1.Stat
-	55,  // 33: quorate.v1.ListChangesRequest.options:type_name -> quorate.v1.RequestOptions
-	56,  // 34: quorate.v1.ListChangesResponse.header:type_name -> quorate.v1.ReplyHeader
-	58,  // 35: quorate.v1.ListChangesResponse.changes:type_name -> quorate.v1.Event
-	23,  // 36: quorate.v1.ListChangesResponse.authors:type_name -> quorate.v1.Author
-	53,  // 37: quorate.v1.ListChangesResponse.modes:type_name -> quorate.v1.CreateMode
-	1,   // 38: quorate.v1.Author.kind:type_name -> quorate.v1.AuthorKind
-	55,  // 39: quorate.v1.GetAclRequest.options:type_name -> quorate.v1.RequestOptions
-	56,  // 40: quorate.v1.GetAclResponse.header:type_name -> quorate.v1.ReplyHeader
-	54,  // 41: quorate.v1.GetAclResponse.acl:type_name -> quorate.v1.Acl
-	57,  // 42: quorate.v1.GetAclResponse.stat:type_name -> quorate.v1.Stat
-	54,  // 43: quorate.v1.SetAclRequest.acl:type_name -> quorate.v1.Acl
-	55,  // 44: quorate.v1.SetAclRequest.options:type_name -> quorate.v1.RequestOptions
-	56,  // 45: quorate.v1.SetAclResponse.header:type_name -> quorate.v1.ReplyHeader
-	57,  // 46: quorate.v1.SetAclResponse.stat:type_name -> quorate.v1.Stat
-	31,  // 47: quorate.v1.MultiRequest.operations:type_name -> quorate.v1.MultiOperation
-	55,  // 48: quorate.v1.MultiRequest.options:type_name -> quorate.v1.RequestOptions
-	2,   // 49: quorate.v1.MultiOperation.create:type_name -> quorate.v1.CreateRequest
-	10,  // 50: quorate.v1.MultiOperation.delete:type_name -> quorate.v1.DeleteRequest
-	8,   // 51: quorate.v1.MultiOperation.set_data:type_name -> quorate.v1.SetDataRequest
-	26,  // 52: quorate.v1.MultiOperation.set_acl:type_name -> quorate.v1.SetAclRequest
-	28,  // 53: quorate.v1.MultiOperation.check:type_name -> quorate.v1.CheckRequest
-	56,  // 54: quorate.v1.MultiResponse.header:type_name -> quorate.v1.ReplyHeader
-	33,  // 55: quorate.v1.MultiResponse.results:type_name -> quorate.v1.MultiResult
-	3,   // 56: quorate.v1.MultiResult.create:type_name -> quorate.v1.CreateResponse
-	11,  // 57: quorate.v1.MultiResult.delete:type_name -> quorate.v1.DeleteResponse
-	9,   // 58: quorate.v1.MultiResult.set_data:type_name -> quorate.v1.SetDataResponse
-	27,  // 59: quorate.v1.MultiResult.set_acl:type_name -> quorate.v1.SetAclResponse
-	29,  // 60: quorate.v1.MultiResult.check:type_name -> quorate.v1.CheckResponse
-	5,   // 61: quorate.v1.MultiResult.get:type_name -> quorate.v1.GetResponse
-	7,   // 62: quorate.v1.MultiResult.exists:type_name -> quorate.v1.ExistsResponse
-	13,  // 63: quorate.v1.MultiResult.list_children:type_name -> quorate.v1.ListChildrenResponse
-	25,  // 64: quorate.v1.MultiResult.get_acl:type_name -> quorate.v1.GetAclResponse
-	59,  // 65: quorate.v1.MultiResult.error:type_name -> quorate.v1.Error
-	35,  // 66: quorate.v1.MultiReadRequest.operations:type_name -> quorate.v1.ReadOperation
-	55,  // 67: quorate.v1.MultiReadRequest.options:type_name -> quorate.v1.RequestOptions
-	4,   // 68: quorate.v1.ReadOperation.get:type_name -> quorate.v1.GetRequest
-	6,   // 69: quorate.v1.ReadOperation.exists:type_name -> quorate.v1.ExistsRequest
-	12,  // 70: quorate.v1.ReadOperation.list_children:type_name -> quorate.v1.ListChildrenRequest
-	24,  // 71: quorate.v1.ReadOperation.get_acl:type_name -> quorate.v1.GetAclRequest
-	56,  // 72: quorate.v1.MultiReadResponse.header:type_name -> quorate.v1.ReplyHeader
-	33,  // 73: quorate.v1.MultiReadResponse.results:type_name -> quorate.v1.MultiResult
-	55,  // 74: quorate.v1.SyncRequest.options:type_name -> quorate.v1.RequestOptions
-	56,  // 75: quorate.v1.SyncResponse.header:type_name -> quorate.v1.ReplyHeader
-	55,  // 76: quorate.v1.GetEphemeralsRequest.options:type_name -> quorate.v1.RequestOptions
-	56,  // 77: quorate.v1.GetEphemeralsResponse.header:type_name -> quorate.v1.ReplyHeader
-	55,  // 78: quorate.v1.CheckAccessRequest.options:type_name -> quorate.v1.RequestOptions
-	56,  // 79: quorate.v1.CheckAccessResponse.header:type_name -> quorate.v1.ReplyHeader
-	60,  // 80: quorate.v1.CheckAccessResponse.entries:type_name -> quorate.v1.AclEntry
-	55,  // 81: quorate.v1.ExplainAccessRequest.options:type_name -> quorate.v1.RequestOptions
-	56,  // 82: quorate.v1.ExplainAccessResponse.header:type_name -> quorate.v1.ReplyHeader
-	45,  // 83: quorate.v1.ExplainAccessResponse.grants:type_name -> quorate.v1.CallerGrant
-	46,  // 84: quorate.v1.ExplainAccessResponse.verdicts:type_name -> quorate.v1.Verdict
-	55,  // 85: quorate.v1.CountDescendantsRequest.options:type_name -> quorate.v1.RequestOptions
-	56,  // 86: quorate.v1.CountDescendantsResponse.header:type_name -> quorate.v1.ReplyHeader
-	55,  // 87: quorate.v1.GetSizeRequest.options:type_name -> quorate.v1.RequestOptions
-	56,  // 88: quorate.v1.GetSizeResponse.header:type_name -> quorate.v1.ReplyHeader
-	51,  // 89: quorate.v1.GetSizeResponse.total:type_name -> quorate.v1.Size
-	52,  // 90: quorate.v1.GetSizeResponse.biggest:type_name -> quorate.v1.ChildSize
-	51,  // 91: quorate.v1.ChildSize.size:type_name -> quorate.v1.Size
-	2,   // 92: quorate.v1.ZnodeService.Create:input_type -> quorate.v1.CreateRequest
-	4,   // 93: quorate.v1.ZnodeService.Get:input_type -> quorate.v1.GetRequest
-	6,   // 94: quorate.v1.ZnodeService.Exists:input_type -> quorate.v1.ExistsRequest
-	8,   // 95: quorate.v1.ZnodeService.SetData:input_type -> quorate.v1.SetDataRequest
-	10,  // 96: quorate.v1.ZnodeService.Delete:input_type -> quorate.v1.DeleteRequest
-	12,  // 97: quorate.v1.ZnodeService.ListChildren:input_type -> quorate.v1.ListChildrenRequest
-	15,  // 98: quorate.v1.ZnodeService.StreamTree:input_type -> quorate.v1.StreamTreeRequest
-	18,  // 99: quorate.v1.ZnodeService.Search:input_type -> quorate.v1.SearchRequest
-	21,  // 100: quorate.v1.ZnodeService.ListChanges:input_type -> quorate.v1.ListChangesRequest
-	24,  // 101: quorate.v1.ZnodeService.GetAcl:input_type -> quorate.v1.GetAclRequest
-	26,  // 102: quorate.v1.ZnodeService.SetAcl:input_type -> quorate.v1.SetAclRequest
-	30,  // 103: quorate.v1.ZnodeService.Multi:input_type -> quorate.v1.MultiRequest
-	34,  // 104: quorate.v1.ZnodeService.MultiRead:input_type -> quorate.v1.MultiReadRequest
-	37,  // 105: quorate.v1.ZnodeService.Sync:input_type -> quorate.v1.SyncRequest
-	39,  // 106: quorate.v1.ZnodeService.GetEphemerals:input_type -> quorate.v1.GetEphemeralsRequest
-	41,  // 107: quorate.v1.ZnodeService.CheckAccess:input_type -> quorate.v1.CheckAccessRequest
-	43,  // 108: quorate.v1.ZnodeService.ExplainAccess:input_type -> quorate.v1.ExplainAccessRequest
-	47,  // 109: quorate.v1.ZnodeService.CountDescendants:input_type -> quorate.v1.CountDescendantsRequest
-	49,  // 110: quorate.v1.ZnodeService.GetSize:input_type -> quorate.v1.GetSizeRequest
-	3,   // 111: quorate.v1.ZnodeService.Create:output_type -> quorate.v1.CreateResponse
-	5,   // 112: quorate.v1.ZnodeService.Get:output_type -> quorate.v1.GetResponse
-	7,   // 113: quorate.v1.ZnodeService.Exists:output_type -> quorate.v1.ExistsResponse
-	9,   // 114: quorate.v1.ZnodeService.SetData:output_type -> quorate.v1.SetDataResponse
-	11,  // 115: quorate.v1.ZnodeService.Delete:output_type -> quorate.v1.DeleteResponse
-	13,  // 116: quorate.v1.ZnodeService.ListChildren:output_type -> quorate.v1.ListChildrenResponse
-	16,  // 117: quorate.v1.ZnodeService.StreamTree:output_type -> quorate.v1.StreamTreeResponse
-	19,  // 118: quorate.v1.ZnodeService.Search:output_type -> quorate.v1.SearchResponse
-	22,  // 119: quorate.v1.ZnodeService.ListChanges:output_type -> quorate.v1.ListChangesResponse
-	25,  // 120: quorate.v1.ZnodeService.GetAcl:output_type -> quorate.v1.GetAclResponse
-	27,  // 121: quorate.v1.ZnodeService.SetAcl:output_type -> quorate.v1.SetAclResponse
-	32,  // 122: quorate.v1.ZnodeService.Multi:output_type -> quorate.v1.MultiResponse
-	36,  // 123: quorate.v1.ZnodeService.MultiRead:output_type -> quorate.v1.MultiReadResponse
-	38,  // 124: quorate.v1.ZnodeService.Sync:output_type -> quorate.v1.SyncResponse
-	40,  // 125: quorate.v1.ZnodeService.GetEphemerals:output_type -> quorate.v1.GetEphemeralsResponse
-	42,  // 126: quorate.v1.ZnodeService.CheckAccess:output_type -> quorate.v1.CheckAccessResponse
-	44,  // 127: quorate.v1.ZnodeService.ExplainAccess:output_type -> quorate.v1.ExplainAccessResponse
-	48,  // 128: quorate.v1.ZnodeService.CountDescendants:output_type -> quorate.v1.CountDescendantsResponse
-	50,  // 129: quorate.v1.ZnodeService.GetSize:output_type -> quorate.v1.GetSizeResponse
-	111, // [111:130] is the sub-list for method output_type
-	92,  // [92:111] is the sub-list for method input_type
-	92,  // [92:92] is the sub-list for extension type_name
-	92,  // [92:92] is the sub-list for extension extendee
-	0,   // [0:92] is the sub-list for field type_name
+	60,  // 20: quorate.v1.ListChildrenResponse.stat:type_name -> quorate.v1.Stat
+	60,  // 21: quorate.v1.Child.stat:type_name -> quorate.v1.Stat
+	58,  // 22: quorate.v1.StreamTreeRequest.options:type_name -> quorate.v1.RequestOptions
+	59,  // 23: quorate.v1.StreamTreeResponse.header:type_name -> quorate.v1.ReplyHeader
+	18,  // 24: quorate.v1.StreamTreeResponse.nodes:type_name -> quorate.v1.TreeNode
+	17,  // 25: quorate.v1.StreamTreeResponse.progress:type_name -> quorate.v1.LogProgress
+	60,  // 26: quorate.v1.TreeNode.stat:type_name -> quorate.v1.Stat
+	57,  // 27: quorate.v1.TreeNode.acl:type_name -> quorate.v1.Acl
+	56,  // 28: quorate.v1.TreeNode.mode:type_name -> quorate.v1.CreateMode
+	0,   // 29: quorate.v1.SearchRequest.target:type_name -> quorate.v1.SearchTarget
+	58,  // 30: quorate.v1.SearchRequest.options:type_name -> quorate.v1.RequestOptions
+	59,  // 31: quorate.v1.SearchResponse.header:type_name -> quorate.v1.ReplyHeader
+	21,  // 32: quorate.v1.SearchResponse.matches:type_name -> quorate.v1.SearchMatch
+	60,  // 33: quorate.v1.SearchMatch.stat:type_name -> quorate.v1.Stat
+	58,  // 34: quorate.v1.ListChangesRequest.options:type_name -> quorate.v1.RequestOptions
+	59,  // 35: quorate.v1.ListChangesResponse.header:type_name -> quorate.v1.ReplyHeader
+	61,  // 36: quorate.v1.ListChangesResponse.changes:type_name -> quorate.v1.Event
+	26,  // 37: quorate.v1.ListChangesResponse.authors:type_name -> quorate.v1.Author
+	56,  // 38: quorate.v1.ListChangesResponse.modes:type_name -> quorate.v1.CreateMode
+	58,  // 39: quorate.v1.StreamChangesRequest.options:type_name -> quorate.v1.RequestOptions
+	59,  // 40: quorate.v1.StreamChangesResponse.header:type_name -> quorate.v1.ReplyHeader
+	23,  // 41: quorate.v1.StreamChangesResponse.page:type_name -> quorate.v1.ListChangesResponse
+	17,  // 42: quorate.v1.StreamChangesResponse.progress:type_name -> quorate.v1.LogProgress
+	1,   // 43: quorate.v1.Author.kind:type_name -> quorate.v1.AuthorKind
+	58,  // 44: quorate.v1.GetAclRequest.options:type_name -> quorate.v1.RequestOptions
+	59,  // 45: quorate.v1.GetAclResponse.header:type_name -> quorate.v1.ReplyHeader
+	57,  // 46: quorate.v1.GetAclResponse.acl:type_name -> quorate.v1.Acl
+	60,  // 47: quorate.v1.GetAclResponse.stat:type_name -> quorate.v1.Stat
+	57,  // 48: quorate.v1.SetAclRequest.acl:type_name -> quorate.v1.Acl
+	58,  // 49: quorate.v1.SetAclRequest.options:type_name -> quorate.v1.RequestOptions
+	59,  // 50: quorate.v1.SetAclResponse.header:type_name -> quorate.v1.ReplyHeader
+	60,  // 51: quorate.v1.SetAclResponse.stat:type_name -> quorate.v1.Stat
+	34,  // 52: quorate.v1.MultiRequest.operations:type_name -> quorate.v1.MultiOperation
+	58,  // 53: quorate.v1.MultiRequest.options:type_name -> quorate.v1.RequestOptions
+	2,   // 54: quorate.v1.MultiOperation.create:type_name -> quorate.v1.CreateRequest
+	10,  // 55: quorate.v1.MultiOperation.delete:type_name -> quorate.v1.DeleteRequest
+	8,   // 56: quorate.v1.MultiOperation.set_data:type_name -> quorate.v1.SetDataRequest
+	29,  // 57: quorate.v1.MultiOperation.set_acl:type_name -> quorate.v1.SetAclRequest
+	31,  // 58: quorate.v1.MultiOperation.check:type_name -> quorate.v1.CheckRequest
+	59,  // 59: quorate.v1.MultiResponse.header:type_name -> quorate.v1.ReplyHeader
+	36,  // 60: quorate.v1.MultiResponse.results:type_name -> quorate.v1.MultiResult
+	3,   // 61: quorate.v1.MultiResult.create:type_name -> quorate.v1.CreateResponse
+	11,  // 62: quorate.v1.MultiResult.delete:type_name -> quorate.v1.DeleteResponse
+	9,   // 63: quorate.v1.MultiResult.set_data:type_name -> quorate.v1.SetDataResponse
+	30,  // 64: quorate.v1.MultiResult.set_acl:type_name -> quorate.v1.SetAclResponse
+	32,  // 65: quorate.v1.MultiResult.check:type_name -> quorate.v1.CheckResponse
+	5,   // 66: quorate.v1.MultiResult.get:type_name -> quorate.v1.GetResponse
+	7,   // 67: quorate.v1.MultiResult.exists:type_name -> quorate.v1.ExistsResponse
+	13,  // 68: quorate.v1.MultiResult.list_children:type_name -> quorate.v1.ListChildrenResponse
+	28,  // 69: quorate.v1.MultiResult.get_acl:type_name -> quorate.v1.GetAclResponse
+	62,  // 70: quorate.v1.MultiResult.error:type_name -> quorate.v1.Error
+	38,  // 71: quorate.v1.MultiReadRequest.operations:type_name -> quorate.v1.ReadOperation
+	58,  // 72: quorate.v1.MultiReadRequest.options:type_name -> quorate.v1.RequestOptions
+	4,   // 73: quorate.v1.ReadOperation.get:type_name -> quorate.v1.GetRequest
+	6,   // 74: quorate.v1.ReadOperation.exists:type_name -> quorate.v1.ExistsRequest
+	12,  // 75: quorate.v1.ReadOperation.list_children:type_name -> quorate.v1.ListChildrenRequest
+	27,  // 76: quorate.v1.ReadOperation.get_acl:type_name -> quorate.v1.GetAclRequest
+	59,  // 77: quorate.v1.MultiReadResponse.header:type_name -> quorate.v1.ReplyHeader
+	36,  // 78: quorate.v1.MultiReadResponse.results:type_name -> quorate.v1.MultiResult
+	58,  // 79: quorate.v1.SyncRequest.options:type_name -> quorate.v1.RequestOptions
+	59,  // 80: quorate.v1.SyncResponse.header:type_name -> quorate.v1.ReplyHeader
+	58,  // 81: quorate.v1.GetEphemeralsRequest.options:type_name -> quorate.v1.RequestOptions
+	59,  // 82: quorate.v1.GetEphemeralsResponse.header:type_name -> quorate.v1.ReplyHeader
+	58,  // 83: quorate.v1.CheckAccessRequest.options:type_name -> quorate.v1.RequestOptions
+	59,  // 84: quorate.v1.CheckAccessResponse.header:type_name -> quorate.v1.ReplyHeader
+	63,  // 85: quorate.v1.CheckAccessResponse.entries:type_name -> quorate.v1.AclEntry
+	58,  // 86: quorate.v1.ExplainAccessRequest.options:type_name -> quorate.v1.RequestOptions
+	59,  // 87: quorate.v1.ExplainAccessResponse.header:type_name -> quorate.v1.ReplyHeader
+	48,  // 88: quorate.v1.ExplainAccessResponse.grants:type_name -> quorate.v1.CallerGrant
+	49,  // 89: quorate.v1.ExplainAccessResponse.verdicts:type_name -> quorate.v1.Verdict
+	58,  // 90: quorate.v1.CountDescendantsRequest.options:type_name -> quorate.v1.RequestOptions
+	59,  // 91: quorate.v1.CountDescendantsResponse.header:type_name -> quorate.v1.ReplyHeader
+	58,  // 92: quorate.v1.GetSizeRequest.options:type_name -> quorate.v1.RequestOptions
+	59,  // 93: quorate.v1.GetSizeResponse.header:type_name -> quorate.v1.ReplyHeader
+	54,  // 94: quorate.v1.GetSizeResponse.total:type_name -> quorate.v1.Size
+	55,  // 95: quorate.v1.GetSizeResponse.biggest:type_name -> quorate.v1.ChildSize
+	54,  // 96: quorate.v1.ChildSize.size:type_name -> quorate.v1.Size
+	2,   // 97: quorate.v1.ZnodeService.Create:input_type -> quorate.v1.CreateRequest
+	4,   // 98: quorate.v1.ZnodeService.Get:input_type -> quorate.v1.GetRequest
+	6,   // 99: quorate.v1.ZnodeService.Exists:input_type -> quorate.v1.ExistsRequest
+	8,   // 100: quorate.v1.ZnodeService.SetData:input_type -> quorate.v1.SetDataRequest
+	10,  // 101: quorate.v1.ZnodeService.Delete:input_type -> quorate.v1.DeleteRequest
+	12,  // 102: quorate.v1.ZnodeService.ListChildren:input_type -> quorate.v1.ListChildrenRequest
+	15,  // 103: quorate.v1.ZnodeService.StreamTree:input_type -> quorate.v1.StreamTreeRequest
+	19,  // 104: quorate.v1.ZnodeService.Search:input_type -> quorate.v1.SearchRequest
+	22,  // 105: quorate.v1.ZnodeService.ListChanges:input_type -> quorate.v1.ListChangesRequest
+	24,  // 106: quorate.v1.ZnodeService.StreamChanges:input_type -> quorate.v1.StreamChangesRequest
+	27,  // 107: quorate.v1.ZnodeService.GetAcl:input_type -> quorate.v1.GetAclRequest
+	29,  // 108: quorate.v1.ZnodeService.SetAcl:input_type -> quorate.v1.SetAclRequest
+	33,  // 109: quorate.v1.ZnodeService.Multi:input_type -> quorate.v1.MultiRequest
+	37,  // 110: quorate.v1.ZnodeService.MultiRead:input_type -> quorate.v1.MultiReadRequest
+	40,  // 111: quorate.v1.ZnodeService.Sync:input_type -> quorate.v1.SyncRequest
+	42,  // 112: quorate.v1.ZnodeService.GetEphemerals:input_type -> quorate.v1.GetEphemeralsRequest
+	44,  // 113: quorate.v1.ZnodeService.CheckAccess:input_type -> quorate.v1.CheckAccessRequest
+	46,  // 114: quorate.v1.ZnodeService.ExplainAccess:input_type -> quorate.v1.ExplainAccessRequest
+	50,  // 115: quorate.v1.ZnodeService.CountDescendants:input_type -> quorate.v1.CountDescendantsRequest
+	52,  // 116: quorate.v1.ZnodeService.GetSize:input_type -> quorate.v1.GetSizeRequest
+	3,   // 117: quorate.v1.ZnodeService.Create:output_type -> quorate.v1.CreateResponse
+	5,   // 118: quorate.v1.ZnodeService.Get:output_type -> quorate.v1.GetResponse
+	7,   // 119: quorate.v1.ZnodeService.Exists:output_type -> quorate.v1.ExistsResponse
+	9,   // 120: quorate.v1.ZnodeService.SetData:output_type -> quorate.v1.SetDataResponse
+	11,  // 121: quorate.v1.ZnodeService.Delete:output_type -> quorate.v1.DeleteResponse
+	13,  // 122: quorate.v1.ZnodeService.ListChildren:output_type -> quorate.v1.ListChildrenResponse
+	16,  // 123: quorate.v1.ZnodeService.StreamTree:output_type -> quorate.v1.StreamTreeResponse
+	20,  // 124: quorate.v1.ZnodeService.Search:output_type -> quorate.v1.SearchResponse
+	23,  // 125: quorate.v1.ZnodeService.ListChanges:output_type -> quorate.v1.ListChangesResponse
+	25,  // 126: quorate.v1.ZnodeService.StreamChanges:output_type -> quorate.v1.StreamChangesResponse
+	28,  // 127: quorate.v1.ZnodeService.GetAcl:output_type -> quorate.v1.GetAclResponse
+	30,  // 128: quorate.v1.ZnodeService.SetAcl:output_type -> quorate.v1.SetAclResponse
+	35,  // 129: quorate.v1.ZnodeService.Multi:output_type -> quorate.v1.MultiResponse
+	39,  // 130: quorate.v1.ZnodeService.MultiRead:output_type -> quorate.v1.MultiReadResponse
+	41,  // 131: quorate.v1.ZnodeService.Sync:output_type -> quorate.v1.SyncResponse
+	43,  // 132: quorate.v1.ZnodeService.GetEphemerals:output_type -> quorate.v1.GetEphemeralsResponse
+	45,  // 133: quorate.v1.ZnodeService.CheckAccess:output_type -> quorate.v1.CheckAccessResponse
+	47,  // 134: quorate.v1.ZnodeService.ExplainAccess:output_type -> quorate.v1.ExplainAccessResponse
+	51,  // 135: quorate.v1.ZnodeService.CountDescendants:output_type -> quorate.v1.CountDescendantsResponse
+	53,  // 136: quorate.v1.ZnodeService.GetSize:output_type -> quorate.v1.GetSizeResponse
+	117, // [117:137] is the sub-list for method output_type
+	97,  // [97:117] is the sub-list for method input_type
+	97,  // [97:97] is the sub-list for extension type_name
+	97,  // [97:97] is the sub-list for extension extendee
+	0,   // [0:97] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_znode_proto_init() }
@@ -4807,30 +5165,34 @@ func file_quorate_v1_znode_proto_init() {
 		(*StreamTreeResponse_AtZxid)(nil),
 		(*StreamTreeResponse_AtTimeMs)(nil),
 	}
-	file_quorate_v1_znode_proto_msgTypes[15].OneofWrappers = []any{}
 	file_quorate_v1_znode_proto_msgTypes[16].OneofWrappers = []any{}
-	file_quorate_v1_znode_proto_msgTypes[18].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[17].OneofWrappers = []any{}
 	file_quorate_v1_znode_proto_msgTypes[19].OneofWrappers = []any{}
 	file_quorate_v1_znode_proto_msgTypes[20].OneofWrappers = []any{}
-	file_quorate_v1_znode_proto_msgTypes[22].OneofWrappers = []any{}
-	file_quorate_v1_znode_proto_msgTypes[24].OneofWrappers = []any{
+	file_quorate_v1_znode_proto_msgTypes[21].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[22].OneofWrappers = []any{
+		(*StreamChangesRequest_SinceZxid)(nil),
+		(*StreamChangesRequest_SinceTimeMs)(nil),
+	}
+	file_quorate_v1_znode_proto_msgTypes[25].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[27].OneofWrappers = []any{
 		(*SetAclRequest_Aversion)(nil),
 		(*SetAclRequest_Mzxid)(nil),
 	}
-	file_quorate_v1_znode_proto_msgTypes[26].OneofWrappers = []any{
+	file_quorate_v1_znode_proto_msgTypes[29].OneofWrappers = []any{
 		(*CheckRequest_Version)(nil),
 		(*CheckRequest_Mzxid)(nil),
 		(*CheckRequest_NotExists)(nil),
 	}
-	file_quorate_v1_znode_proto_msgTypes[28].OneofWrappers = []any{}
-	file_quorate_v1_znode_proto_msgTypes[29].OneofWrappers = []any{
+	file_quorate_v1_znode_proto_msgTypes[31].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[32].OneofWrappers = []any{
 		(*MultiOperation_Create)(nil),
 		(*MultiOperation_Delete)(nil),
 		(*MultiOperation_SetData)(nil),
 		(*MultiOperation_SetAcl)(nil),
 		(*MultiOperation_Check)(nil),
 	}
-	file_quorate_v1_znode_proto_msgTypes[31].OneofWrappers = []any{
+	file_quorate_v1_znode_proto_msgTypes[34].OneofWrappers = []any{
 		(*MultiResult_Create)(nil),
 		(*MultiResult_Delete)(nil),
 		(*MultiResult_SetData)(nil),
@@ -4842,28 +5204,28 @@ func file_quorate_v1_znode_proto_init() {
 		(*MultiResult_GetAcl)(nil),
 		(*MultiResult_Error)(nil),
 	}
-	file_quorate_v1_znode_proto_msgTypes[32].OneofWrappers = []any{}
-	file_quorate_v1_znode_proto_msgTypes[33].OneofWrappers = []any{
+	file_quorate_v1_znode_proto_msgTypes[35].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[36].OneofWrappers = []any{
 		(*ReadOperation_Get)(nil),
 		(*ReadOperation_Exists)(nil),
 		(*ReadOperation_ListChildren)(nil),
 		(*ReadOperation_GetAcl)(nil),
 	}
-	file_quorate_v1_znode_proto_msgTypes[35].OneofWrappers = []any{}
-	file_quorate_v1_znode_proto_msgTypes[37].OneofWrappers = []any{}
-	file_quorate_v1_znode_proto_msgTypes[39].OneofWrappers = []any{}
-	file_quorate_v1_znode_proto_msgTypes[41].OneofWrappers = []any{}
-	file_quorate_v1_znode_proto_msgTypes[43].OneofWrappers = []any{}
-	file_quorate_v1_znode_proto_msgTypes[45].OneofWrappers = []any{}
-	file_quorate_v1_znode_proto_msgTypes[47].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[38].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[40].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[42].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[44].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[46].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[48].OneofWrappers = []any{}
 	file_quorate_v1_znode_proto_msgTypes[50].OneofWrappers = []any{}
+	file_quorate_v1_znode_proto_msgTypes[53].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_znode_proto_rawDesc), len(file_quorate_v1_znode_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   51,
+			NumMessages:   54,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

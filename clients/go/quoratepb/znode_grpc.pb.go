@@ -30,6 +30,7 @@ const (
 	ZnodeService_StreamTree_FullMethodName       = "/quorate.v1.ZnodeService/StreamTree"
 	ZnodeService_Search_FullMethodName           = "/quorate.v1.ZnodeService/Search"
 	ZnodeService_ListChanges_FullMethodName      = "/quorate.v1.ZnodeService/ListChanges"
+	ZnodeService_StreamChanges_FullMethodName    = "/quorate.v1.ZnodeService/StreamChanges"
 	ZnodeService_GetAcl_FullMethodName           = "/quorate.v1.ZnodeService/GetAcl"
 	ZnodeService_SetAcl_FullMethodName           = "/quorate.v1.ZnodeService/SetAcl"
 	ZnodeService_Multi_FullMethodName            = "/quorate.v1.ZnodeService/Multi"
@@ -70,6 +71,9 @@ type ZnodeServiceClient interface {
 	// Lists the changes of a znode or a subtree that the server's history still has, newest first. The history is the one
 	// from which watches resume. Needs READ on the znode, now and at the time of each change.
 	ListChanges(ctx context.Context, in *ListChangesRequest, opts ...grpc.CallOption) (*ListChangesResponse, error)
+	// Streams the pages of ListChanges, and can go on with older changes from the server's log. Servers up to 0.1.6 lack
+	// this method.
+	StreamChanges(ctx context.Context, in *StreamChangesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[StreamChangesResponse], error)
 	// Reads the ACL.
 	GetAcl(ctx context.Context, in *GetAclRequest, opts ...grpc.CallOption) (*GetAclResponse, error)
 	// Replaces the ACL, if the precondition holds.
@@ -211,6 +215,25 @@ func (c *znodeServiceClient) ListChanges(ctx context.Context, in *ListChangesReq
 	return out, nil
 }
 
+func (c *znodeServiceClient) StreamChanges(ctx context.Context, in *StreamChangesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[StreamChangesResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &ZnodeService_ServiceDesc.Streams[2], ZnodeService_StreamChanges_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[StreamChangesRequest, StreamChangesResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type ZnodeService_StreamChangesClient = grpc.ServerStreamingClient[StreamChangesResponse]
+
 func (c *znodeServiceClient) GetAcl(ctx context.Context, in *GetAclRequest, opts ...grpc.CallOption) (*GetAclResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(GetAclResponse)
@@ -339,6 +362,9 @@ type ZnodeServiceServer interface {
 	// Lists the changes of a znode or a subtree that the server's history still has, newest first. The history is the one
 	// from which watches resume. Needs READ on the znode, now and at the time of each change.
 	ListChanges(context.Context, *ListChangesRequest) (*ListChangesResponse, error)
+	// Streams the pages of ListChanges, and can go on with older changes from the server's log. Servers up to 0.1.6 lack
+	// this method.
+	StreamChanges(*StreamChangesRequest, grpc.ServerStreamingServer[StreamChangesResponse]) error
 	// Reads the ACL.
 	GetAcl(context.Context, *GetAclRequest) (*GetAclResponse, error)
 	// Replaces the ACL, if the precondition holds.
@@ -398,6 +424,9 @@ func (UnimplementedZnodeServiceServer) Search(*SearchRequest, grpc.ServerStreami
 }
 func (UnimplementedZnodeServiceServer) ListChanges(context.Context, *ListChangesRequest) (*ListChangesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListChanges not implemented")
+}
+func (UnimplementedZnodeServiceServer) StreamChanges(*StreamChangesRequest, grpc.ServerStreamingServer[StreamChangesResponse]) error {
+	return status.Error(codes.Unimplemented, "method StreamChanges not implemented")
 }
 func (UnimplementedZnodeServiceServer) GetAcl(context.Context, *GetAclRequest) (*GetAclResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetAcl not implemented")
@@ -597,6 +626,17 @@ func _ZnodeService_ListChanges_Handler(srv interface{}, ctx context.Context, dec
 	}
 	return interceptor(ctx, in, info, handler)
 }
+
+func _ZnodeService_StreamChanges_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(StreamChangesRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(ZnodeServiceServer).StreamChanges(m, &grpc.GenericServerStream[StreamChangesRequest, StreamChangesResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type ZnodeService_StreamChangesServer = grpc.ServerStreamingServer[StreamChangesResponse]
 
 func _ZnodeService_GetAcl_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(GetAclRequest)
@@ -863,6 +903,11 @@ var ZnodeService_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "Search",
 			Handler:       _ZnodeService_Search_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "StreamChanges",
+			Handler:       _ZnodeService_StreamChanges_Handler,
 			ServerStreams: true,
 		},
 	},

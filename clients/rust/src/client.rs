@@ -172,6 +172,14 @@ impl Client {
         Client { core: Arc::new(self.core.with_own_connections()), ..self.with_own_channels() }
     }
 
+    /// Returns a client for each of this client's addresses, which connects only to that one. That is for questions
+    /// that servers answer differently, such as how far back their history goes.
+    #[must_use]
+    pub fn at_each_address(&self) -> Vec<Client> {
+        let at = |core| Client { core: Arc::new(core), ..self.unary() };
+        self.core.at_each_address().map(at).collect()
+    }
+
     /// Returns a client that makes one gRPC call for each operation, as with [`crate::Access::Unary`]. It shares
     /// everything else with this client, but has no session. For clients that make few calls: they open no Channels.
     #[must_use]

@@ -362,6 +362,15 @@ impl ConnectionManager {
         ConnectionManager { has_several_callers, ..new }
     }
 
+    /// Creates a manager of another connection, only to the address with this index.
+    pub(crate) fn only_to(&self, index: usize) -> ConnectionManager {
+        ConnectionManager::new(Arc::new(self.dialer.only_to(index)), Arc::clone(&self.observed), self.stall_timeout)
+    }
+
+    pub(crate) fn address_count(&self) -> usize {
+        self.dialer.address_count()
+    }
+
     /// Creates a manager of another connection, only to servers that read tokens. `None` if this manager already
     /// connects only to them.
     pub(crate) fn with_token_support(&self) -> Option<ConnectionManager> {

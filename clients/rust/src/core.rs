@@ -88,6 +88,13 @@ impl Core {
         self.derive(self.credentials.clone(), |pool| Arc::new(ConnectionPool::new(Arc::new(pool.first().sibling()))))
     }
 
+    pub(crate) fn at_each_address(&self) -> impl Iterator<Item = Core> {
+        let at = |index| {
+            move |pool: &Arc<ConnectionPool>| Arc::new(ConnectionPool::new(Arc::new(pool.first().only_to(index))))
+        };
+        (0..self.call_connections().address_count()).map(move |index| self.derive(self.credentials.clone(), at(index)))
+    }
+
     /// Returns the state of another client with the same settings and the same observed state.
     fn derive(&self, mut credentials: Credentials, pool: impl Fn(&Arc<ConnectionPool>) -> Arc<ConnectionPool>) -> Core {
         credentials.last_sender = Arc::default();

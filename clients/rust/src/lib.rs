@@ -80,8 +80,9 @@ pub use self::connection::tls::Tls;
 pub use self::error::{Error, Reason};
 pub use self::health::{Health, Stale};
 pub use self::ops::{
-    AcquireLock, Acquired, Call, Check, ClusterCall, History, Hold, Holder, Holders, ListedSession, LockMode, Match,
-    Matches, PointInTime, Released, Renewed, Restored, SessionClient, SessionPage, Snapshot, Status, TenantCall, Tree,
+    AcquireLock, Acquired, Call, Check, ClusterCall, History, HistoryPages, Hold, Holder, Holders, ListedSession,
+    LockMode, LogProgress, Match, Matches, PointInTime, Released, Renewed, Restored, SessionClient, SessionPage,
+    Snapshot, Status, TenantCall, Tree,
 };
 pub use self::options::trace::{Span, TraceContext};
 pub use self::options::{CallOptions, Consistency, RequestId, SessionCredential, ZxidBound};

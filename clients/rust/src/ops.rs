@@ -28,7 +28,7 @@ pub use self::cluster::{
     Reconfigure, StatusDetails, TransferLeadership,
 };
 pub use self::explanation::ExplainAccess;
-pub use self::history::{History, ListChanges};
+pub use self::history::{History, HistoryPages, ListChanges};
 pub use self::lock::{
     AcquireLock, Acquired, Hold, HoldCall, Holder, Holders, LockMode, ObserveLock, Released, Renewed,
 };
@@ -43,6 +43,7 @@ pub use self::sessions::{EndSession, ListSessions, ListedSession, SessionClient,
 pub use self::size::{ChildSize, GetSize, Size, SubtreeSize};
 pub use self::snapshot::{Snapshot, TakeSnapshot};
 pub use self::status::Status;
+pub use self::streamed::LogProgress;
 pub use self::tenant::{CreateTenant, DeleteTenant, GetTenant, ListTenants, RevokeTokens, TenantCall, UpdateTenant};
 pub use self::tree::{PointInTime, StreamTree, Tree};
 pub use self::write::{Check, Create, Delete, Multi, MultiOperation, SetAcl, SetData};

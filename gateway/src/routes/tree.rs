@@ -42,14 +42,18 @@ pub(crate) struct TreeParameters {
     /// Required freshness of the state. Default: `session`.
     #[param(inline)]
     consistency: Option<Consistency>,
+    /// If the history in memory does not reach back to `at`, read the log on disk. That can take many seconds.
+    #[serde(default)]
+    from_disk: bool,
 }
 
-/// Parses the parameter `at`.
-fn parse_point(text: &str) -> Result<PointInTime, Problem> {
+/// Parses the parameter with this name.
+pub(super) fn parse_point(name: &str, text: &str) -> Result<PointInTime, Problem> {
     if let Some(Hex(zxid)) = Hex::parse_hex_or_decimal(text) {
         return Ok(PointInTime::Zxid(zxid));
     }
-    let invalid = "invalid at: send a zxid, 0x.., or a time such as 2026-11-21T09:08:35Z, with %2B for a plus sign";
+    let invalid =
+        format!("invalid {name}: send a zxid, 0x.., or a time such as 2026-11-21T09:08:35Z, with %2B for a plus sign");
     parse_rfc3339(text).map(PointInTime::TimeMs).ok_or_else(|| Problem::bad_arguments(invalid))
 }
 
@@ -174,7 +178,7 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
         return Err(Problem::bad_arguments("limit must be at least 1"));
     }
     let selection = TreeSelection::parse(parameters.with.as_deref())?;
-    let point = parameters.at.as_deref().map(parse_point).transpose()?;
+    let point = parameters.at.as_deref().map(|text| parse_point("at", text)).transpose()?;
     let options = options::parse_read(&gateway.config, &parts.headers, parameters.consistency)?;
     let permit = gateway.acquire_stream_permit()?;
     let mut call = gateway.client.stream_tree(&*path).options(options);
@@ -187,7 +191,11 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
     let call = if selection.with_data { call.with_data() } else { call };
     let call = if selection.with_acl { call.with_acl() } else { call };
     let call = if parameters.for_copy == Some(true) { call.for_copy() } else { call };
-    let tree = znode_stream::start(&gateway, &path, call.send()).await?;
+    let tree = match parameters.from_disk {
+        // The client limits the time between two reports of the server.
+        true => call.or_from_disk(|_| ()).await.map_err(|error| Problem::from(error).with_path(&path))?,
+        false => znode_stream::start(&gateway, &path, call.send()).await?,
+    };
     let write = move |out: &mut Message, node: &TreeNode, format| {
         let values = Values::default();
         let document = NodeDocument::new(node, selection, &values);

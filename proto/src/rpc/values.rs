@@ -19,6 +19,11 @@ impl Response {
             Response::Watch(watch) => in_watch_items(&mut watch.items, visit),
             Response::Subscribe(subscribe) => in_watch_items(&mut subscribe.items, visit),
             Response::ListChanges(history) => in_events(&mut history.changes, visit),
+            Response::StreamChanges(response) => {
+                if let Some(page) = &mut response.page {
+                    in_events(&mut page.changes, visit);
+                }
+            }
             Response::StreamTree(tree) => in_values(tree.nodes.iter_mut().map(|node| &mut node.data), visit),
             Response::Observe(lock) => in_values(lock.holders.iter_mut().map(|holder| &mut holder.data), visit),
             // The other responses have no values.

@@ -23,7 +23,7 @@ Without a server:
   quorate export /app --log ./quorate-data --before 0x100000010 > then.ndjson";
 
 const UNDO_EXAMPLES: &str = "\
-For a state that the servers no longer have in memory:
+For a state that the servers no longer have:
   quorate undo /app --log ./quorate-data --before 0x100000010 --tenant shop
   quorate undo /app --backup monday.snapshot";
 
@@ -83,6 +83,10 @@ impl OfflineSource {
 
     pub(crate) async fn undo(self, undo: Undo, global: Global) -> ExitCode {
         quorate_cli::run_with(global, async |client, printer| {
+            if undo.chooses_transactions() {
+                let advice = "run them without --log and --backup, and the servers read their own logs";
+                return Err(Failure::Usage(format!("--only and --author need the history of the servers: {advice}")));
+            }
             if self.log.is_some() && undo.past().point().is_none() {
                 let advice = "`quorate log dump DIR --path PATH` shows the zxids";
                 return Err(Failure::Usage(format!("--log needs --before or --at: {advice}")));

@@ -16,6 +16,7 @@
 //! | `latency` | one client, one operation at a time, compared with the disk |
 //! | `million` | a million znodes: load, memory, snapshot, restart; the snapshot of ten million |
 //! | `undo` | beside a million znodes: a subtree read as it was, and put back from the history and from a backup |
+//! | `undo_from_disk` | the same from a GiB of log, and what other clients notice of it |
 //! | `authors` | the CPU time of writes with authors, compared with that without |
 //! | `checks` | what the checks of memory and files cost an idle server, and a reader |
 //! | `watches` | streaming watches: fan-out, resumption from a past zxid, many connections |
@@ -78,6 +79,7 @@ mod tenants;
 mod threads;
 mod tokens;
 mod undo;
+mod undo_from_disk;
 mod watches;
 mod zookeeper;
 mod zookeeper_api;
@@ -297,6 +299,7 @@ fn main() {
         }
         if is_selected(Group::Undo) {
             undo::measure(&plan, &mut table).await;
+            undo_from_disk::measure(&plan, &mut table).await;
         }
         if is_selected(Group::Authors) {
             tokens::measure_authors(&plan, &mut table).await;

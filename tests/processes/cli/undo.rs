@@ -1,5 +1,8 @@
 //! `quorate undo`.
 
+mod from_disk;
+mod selective;
+
 use quorate_client::recipes::{CachedTree, Lock};
 use quorate_client::{Acl, Client, CreateMode, TreeNode};
 use quorate_tests::harness::{Server, ServerOptions, WAIT_MAX};
@@ -16,19 +19,24 @@ struct Shop {
     operator: Terminal,
     ann: Terminal,
     bob: Terminal,
-    _files: AuthFiles,
+    files: AuthFiles,
 }
 
 impl Shop {
     fn start() -> Shop {
+        Shop::start_with("")
+    }
+
+    fn start_with(options: &str) -> Shop {
         let files = AuthFiles::create();
-        let arguments = [files.server_arguments(), vec!["--record-authors".to_owned()]].concat();
+        let mut arguments = files.server_arguments();
+        arguments.extend(options.split_whitespace().chain(["--record-authors"]).map(str::to_owned));
         let server = Server::start_with(ServerOptions { arguments, ..ServerOptions::default() });
         let operator = Terminal::with_token(&server, &files, "olga --scope cluster:admin,cluster:read,super");
         let ann = Terminal::with_token(&server, &files, "ann --tenant shop");
         let bob = Terminal::with_token(&server, &files, "bob --tenant shop");
         operator.ok("tenant create shop");
-        Shop { server, operator, ann, bob, _files: files }
+        Shop { server, operator, ann, bob, files }
     }
 }
 
@@ -95,7 +103,7 @@ fn last_change_is_undone_or_all_since_a_zxid_or_a_time() {
     check(it.run("undo /ap --at 1ms"), 3, "there was no such znode");
 
     assert_eq!(it.ok("undo /app --yes"), "create /app/b\n");
-    assert_eq!(it.ok("undo /app --yes"), "delete /app/b\n", "an undo is a change like any other");
+    assert_eq!(check(it.run("undo /app --yes"), 0, "looks like an undo of 0x"), "delete /app/b\n");
     let result = it.json(&format!("undo /app --at {} --yes", first["czxid"].as_str().unwrap()));
     assert_eq!(result["changes"].as_array().unwrap().len(), 2);
     assert_eq!(result["transactions"].as_array().unwrap().len(), 4);
@@ -355,9 +363,7 @@ fn operator_goes_back_further_with_a_log_or_a_backup_and_stays_in_the_tenant() {
     for terminal in [&mut *ann, &mut *operator] {
         terminal.cli = Cli::of(server);
     }
-    for line in ["undo /app".to_owned(), format!("undo /app --at {zxid}")] {
-        check(ann.run(&line), 1, "--log or --backup");
-    }
+    check(ann.run("undo /app"), 1, "`quorate undo /app --only 0x");
     check(operator.run("undo /app --log data --tenant shop"), 2, "--log needs --before or --at");
 
     let plan = "update /app/host\ncreate /app/port\ndelete /app/new\n";

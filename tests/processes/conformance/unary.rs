@@ -95,6 +95,7 @@ impl UnaryApi {
     pub(super) async fn read_tree(&self, step: &StepRequest<'_>) -> Result<Value, Failure> {
         let request = v1::StreamTreeRequest {
             at: None,
+            from_disk: false,
             path: messages::path(step.arguments),
             with_data: messages::flag(step.arguments, "with_data"),
             with_acl: messages::flag(step.arguments, "with_acl"),

@@ -365,6 +365,7 @@ impl Model {
             previous_data,
             acl: self.acl_of(path),
             parent_acl,
+            previous_acl: quorate_types::Acl::OPEN,
             before_image: None,
         });
     }

@@ -38,13 +38,14 @@ impl World {
         }
         self.server(id).incarnation += 1;
         let incarnation = self.servers[id.0].incarnation;
-        let Recovered { recovery, log, snapshots, found } = match self.recover(id, self.servers[id.0].disk.clone()) {
-            Ok(recovered) => recovered,
-            Err(error) if error.is_damage() && self.servers[id.0].has_undetected_damage => {
-                return self.discard_damaged_data(id);
-            }
-            Err(error) => return self.handle_failed_start(id, &format!("{error:?}")),
-        };
+        let Recovered { recovery, log, snapshots, reader, found } =
+            match self.recover(id, self.servers[id.0].disk.clone()) {
+                Ok(recovered) => recovered,
+                Err(error) if error.is_damage() && self.servers[id.0].has_undetected_damage => {
+                    return self.discard_damaged_data(id);
+                }
+                Err(error) => return self.handle_failed_start(id, &format!("{error:?}")),
+            };
         self.print(|| format!("{} starts at {:?}, torn tail: {:?}", id.server_id(), found.last.zxid, found.torn_tail));
         if found.torn_tail.is_some() {
             self.count("torn tails truncated");
@@ -62,6 +63,7 @@ impl World {
         // Outbox ids are unique across restarts: a txn may still name an outbox of an earlier process.
         let calls = OutboxId(incarnation << 32);
         self.server(id).process = Some(Process {
+            reader,
             scheduler: Scheduler::new(calls, &mut replica, now),
             replica,
             arrivals: Inbox::default(),

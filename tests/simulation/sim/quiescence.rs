@@ -435,6 +435,10 @@ impl World {
             if past_trees.check(&mut process.replica, now) > 0 {
                 self.count("trees of the past");
             }
+            let process = self.servers[id.0].process.as_ref().expect("the server runs");
+            if past_trees.check_on_disk(&process.reader, process.replica.tree().applied()) > 0 {
+                self.count("trees of the past from the log");
+            }
         }
     }
 }

@@ -128,6 +128,7 @@ pub(crate) struct Process {
     /// The end of the last turn.
     pub(crate) busy_until_us: u64,
     pub(crate) log: LogWork<SimDisk>,
+    pub(crate) reader: quorate_runtime::durable::LogReader<SimDisk>,
     pub(crate) log_queue: Vec<DiskOp>,
     /// The batch that the log thread is writing.
     pub(crate) log_batch: Vec<DiskOp>,

@@ -323,8 +323,11 @@ fn compare_responses(actual: &Response, expected: &Response) -> Result<(), Strin
 /// with children before their parents is accepted.
 fn compare_changes(actual: &[Change], expected: &[Change]) -> Result<(), String> {
     // Clients see before images only in the trees of the past, which the invariant `PastTree` checks.
-    let actual: &[Change] =
-        &Vec::from_iter(actual.iter().map(|change| Change { before_image: None, ..change.clone() }));
+    let actual: &[Change] = &Vec::from_iter(actual.iter().map(|change| Change {
+        previous_acl: quorate_types::Acl::OPEN,
+        before_image: None,
+        ..change.clone()
+    }));
     for (index, change) in actual.iter().enumerate() {
         if change.index != index as u32 {
             return Err(format!("change {index} has the index {}: {actual:?}", change.index));

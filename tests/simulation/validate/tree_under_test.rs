@@ -134,8 +134,15 @@ impl TreeUnderTest {
 /// data.
 fn compare_with_rebuilt(zxid: Zxid, txn: &Txn, reported: &[Change]) -> Result<(), String> {
     let Some(rebuilt) = txn.changes(zxid) else { return Ok(()) };
-    let reported: Vec<Change> =
-        reported.iter().map(|change| Change { previous_data: None, before_image: None, ..change.clone() }).collect();
+    let reported: Vec<Change> = reported
+        .iter()
+        .map(|change| Change {
+            previous_data: None,
+            previous_acl: quorate_types::Acl::OPEN,
+            before_image: None,
+            ..change.clone()
+        })
+        .collect();
     if rebuilt == reported {
         Ok(())
     } else {

@@ -219,7 +219,7 @@ impl Export {
     }
 
     pub(crate) async fn run(&self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
-        self.deliver(self.past.point().map_or(State::Present, State::Past), client, printer).await
+        self.deliver(self.past.checked_point()?.map_or(State::Present, State::Past), client, printer).await
     }
 
     /// Exports from the state of a backup or a log. Calls no server: `client` only has the chroot.

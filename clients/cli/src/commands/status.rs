@@ -7,7 +7,7 @@ use clap::Args;
 use comfy_table::{Table, presets};
 use quorate_client::Client;
 use quorate_json::{
-    CutLinkDocument, Ensemble, FiguresDocument, MemberDocument, PoolDocument, SLOW_SYNC_MS, ServerDocument,
+    CutLinkDocument, Ensemble, FiguresDocument, MemberDocument, PoolDocument, SLOW_SYNC_MS, ServerDocument, Timestamp,
 };
 use serde::Serialize;
 
@@ -57,6 +57,14 @@ struct StatusDocument<'a> {
     durable_zxid: String,
     snapshot_zxid: Option<String>,
     history_zxid: String,
+    /// The time of the oldest state in the history in memory. Absent if it has all states.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    history_since: Option<Timestamp>,
+    /// The same for the log on disk.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    disk_history_since: Option<Timestamp>,
+    #[serde(skip)]
+    reach: Option<String>,
     disk_full: bool,
     #[serde(skip)]
     disk_low: bool,
@@ -79,6 +87,10 @@ impl<'a> StatusDocument<'a> {
     fn new(ensemble: &'a Ensemble, clock_ahead_ms: i64) -> StatusDocument<'a> {
         let Ensemble { status, details, .. } = ensemble;
         let (available, capacity) = Some(details.volume_bytes).filter(|(_, capacity)| *capacity > 0).unzip();
+        let own = ensemble.servers.iter().find(|server| server.server_id == status.header.server_id);
+        let figures = own.and_then(|server| server.figures.as_ref());
+        let memory_ms = figures.and_then(|figures| figures.history_since_ms);
+        let disk_ms = figures.and_then(|figures| figures.disk_history_since_ms);
         StatusDocument {
             server_id: status.header.server_id,
             role: status.header.role.as_str(),
@@ -102,6 +114,9 @@ impl<'a> StatusDocument<'a> {
             durable_zxid: hex(status.durable_zxid),
             snapshot_zxid: (status.snapshot_zxid != 0).then(|| hex(status.snapshot_zxid)),
             history_zxid: hex(status.history_zxid),
+            history_since: memory_ms.filter(|time_ms| *time_ms > 0).map(Timestamp),
+            disk_history_since: disk_ms.filter(|time_ms| *time_ms > 0).map(Timestamp),
+            reach: memory_ms.map(|memory_ms| describe_reach(memory_ms, disk_ms)),
             disk_full: status.disk_full,
             disk_low: ensemble.is_low_on_disk(status.header.server_id),
             disk_sync_ms: details.sync_ms,
@@ -137,6 +152,15 @@ impl Status {
             members::print_table(&document.members, &ensemble.details.low_disks, printer)?;
         }
         Ok(())
+    }
+}
+
+/// A time of 0 is that of the empty state.
+fn describe_reach(memory_ms: i64, disk_ms: Option<i64>) -> String {
+    let since = |time_ms| if time_ms == 0 { "the beginning".to_owned() } else { Timestamp(time_ms).to_string() };
+    match disk_ms.filter(|disk_ms| *disk_ms < memory_ms) {
+        Some(disk_ms) => format!("reaches back to {} on disk, and to {} in memory", since(disk_ms), since(memory_ms)),
+        None => format!("reaches back to {}", since(memory_ms)),
     }
 }
 
@@ -199,7 +223,8 @@ fn table(status: &StatusDocument<'_>) -> Table {
         .filter(|age_ms| *age_ms < RECENT_ELECTION_MS)
         .map(|age_ms| ("election", format!("{} ago: `quorate events` says why", format_duration(age_ms.into()))));
     let problems = status.problems.iter().map(|problem| ("problem", problem.clone()));
-    for (name, value) in problems.chain(rows).chain(election) {
+    let reach = status.reach.clone().map(|reach| ("undo", reach));
+    for (name, value) in problems.chain(rows).chain(reach).chain(election) {
         table.add_row([name.to_owned(), value]);
     }
     table

@@ -42,17 +42,20 @@ pub struct Tree {
 
 impl Tree {
     pub(crate) async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
-        let mut request = client.stream_tree(&self.path);
-        if self.data {
-            request = request.with_data();
-        }
-        if let Some(levels) = self.depth {
-            request = request.depth_max(levels);
-        }
-        if let Some(point) = self.past.point() {
-            request = request.at(point);
-        }
-        let mut tree = request.await?;
+        let request = |client: &Client| {
+            let mut request = client.stream_tree(&self.path);
+            if self.data {
+                request = request.with_data();
+            }
+            if let Some(levels) = self.depth {
+                request = request.depth_max(levels);
+            }
+            request
+        };
+        let mut tree = match self.past.checked_point()? {
+            Some(point) => crate::disk_history::tree(client, |client| request(client).at(point)).await?,
+            None => request(client).await?,
+        };
         let top = text::depth_of(&self.path);
         let mut rows = Vec::new();
         let mut omits_znodes = false;

@@ -4,15 +4,22 @@
 //! that the user has seen, or nothing: it makes no new plan after a conflict.
 
 mod acls;
+mod changes;
+mod conflicts;
 mod earlier;
+mod last_change;
+mod lost_access;
+mod past_znodes;
 mod plan;
+mod selection;
 mod transactions;
 
 use clap::Args;
 use quorate_client::{Client, Error, PointInTime, Reason, TreeNode};
 
 use self::earlier::Earlier;
-use self::transactions::Transactions;
+use self::last_change::LastChange;
+use self::selection::Selection;
 use super::apply::plan::{Change, Plan};
 use super::apply::present::Present;
 use super::apply::transaction::Writer;
@@ -23,7 +30,7 @@ use crate::confirm::ask_to_confirm;
 use crate::document::hex;
 use crate::exit::Failure;
 use crate::exposure::parent_of;
-use crate::past::Past;
+use crate::past::{Past, check_zxid};
 use crate::printer::Printer;
 use crate::report::print_message;
 use crate::state::{OfflineState, State};
@@ -31,17 +38,19 @@ use crate::text::escape_line;
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
+  quorate undo /app --only 0x100000007     that transaction; safe to repeat
   quorate undo /app                        the last change at or below /app
   quorate undo /app --before 0x100000007   that transaction, and all later ones
+  quorate undo /app --before 12h --author jwt:corp/deploy --exclude queue
   quorate undo /app --before 10m --dry-run --show-values
 
 It shows what it would write, and asks. Then it writes all of that in one
 transaction, which fails if one of those znodes has changed meanwhile. Deleted
 znodes come back with their ACLs, and existing ones keep theirs. Sessions, locks
-and what you may not read are left alone. `quorate history -R` shows the zxids.";
+and what you may not read are left alone. `quorate history -R` shows the zxids.
 
-/// The zxid of the first record of every ensemble.
-const FIRST_ZXID: u64 = 1 << 32;
+With --only or --author, later changes of other znodes stay. If someone else has
+changed the same znode since, nothing is written, and the exit code is 4.";
 
 /// The arguments of `undo`.
 #[derive(Args, Debug)]
@@ -52,6 +61,9 @@ pub struct Undo {
 
     #[command(flatten)]
     past: Past,
+
+    #[command(flatten)]
+    selection: Selection,
 
     /// Show what would be written, and check that it may be, without writing it
     #[arg(short = 'n', long)]
@@ -70,7 +82,22 @@ pub struct Undo {
     allow_steps: bool,
 }
 
+/// What an undo goes back to.
+struct Source {
+    earlier: Earlier,
+    /// Only if the command names no point.
+    last: Option<LastChange>,
+    selection: Selection,
+    is_offline: bool,
+}
+
 impl Undo {
+    /// Whether the options need the history of the servers, instead of one state.
+    #[must_use]
+    pub fn chooses_transactions(&self) -> bool {
+        self.selection.chooses_txns()
+    }
+
     /// Returns the options that name the state to go back to.
     #[must_use]
     pub fn past(&self) -> Past {
@@ -83,17 +110,44 @@ impl Undo {
         printer: &mut Printer,
         confirm: impl AsyncFnOnce(&str) -> Result<(), Failure>,
     ) -> Result<(), Failure> {
-        self.check_zxid()?;
-        let present = Present::read(client, &self.path).await?;
-        let point = match self.past.point() {
-            Some(point) => point,
+        let top = &self.path;
+        let selection = self.selection.below(top)?;
+        let first_only = selection.only.iter().min().map(|zxid| PointInTime::Zxid(*zxid));
+        let named = first_only.or(self.past.before).or(self.past.at);
+        named.map(check_zxid).transpose()?;
+        let point = Past { before: first_only.or(self.past.before), ..self.past }.point();
+        let present = Present::read(client, top).await?;
+        let (earlier, last) = match point {
+            Some(point) if selection.chooses_txns() => {
+                (Earlier::read_chosen(point, client, top, &present, &selection).await?, None)
+            }
+            Some(point) => (Earlier::read(State::Past(point), client, top, &present, &selection).await?, None),
             None => {
-                let last = transactions::last_zxid(client, &self.path, &present).await?;
-                acls::check_none_changed_after(last, client, &self.path, &present).await?;
-                PointInTime::Zxid(last - 1)
+                let last = LastChange::find(client, top, &present, &selection).await?;
+                (self.before_last(&last, client, &present, &selection).await?, Some(last))
             }
         };
-        self.go_back_to(State::Past(point), &present, client, printer, confirm).await
+        let source = Source { earlier, last, selection, is_offline: false };
+        self.go_back_to(&source, &present, client, printer, confirm).await
+    }
+
+    async fn before_last(
+        &self,
+        last: &LastChange,
+        client: &Client,
+        present: &Present,
+        selection: &Selection,
+    ) -> Result<Earlier, Failure> {
+        let read = async {
+            acls::check_none_changed_after(last.zxid, client, &self.path, present).await?;
+            Earlier::read(State::Recent(PointInTime::Zxid(last.zxid - 1)), client, &self.path, present, selection).await
+        };
+        match read.await {
+            Err(Failure::Client(error)) if error.reason() == Reason::Compacted => {
+                Err(Error::new(Reason::Compacted, last_change::only_on_disk(&self.path, last.zxid)).into())
+            }
+            earlier => earlier,
+        }
     }
 
     /// Puts the subtree back as it is in the state of a backup or a log.
@@ -106,40 +160,31 @@ impl Undo {
         client: &Client,
         printer: &mut Printer,
     ) -> Result<(), Failure> {
+        let selection = self.selection.below(&self.path)?;
         let present = Present::read(client, &self.path).await?;
         // Only the zxids of one ensemble show which znodes were created after that state.
         if state.cluster_id != State::Present.cluster_id(client) {
             let advice = "to copy its znodes anyway, use `quorate export` with the same options, and `quorate apply`";
             return Err(Failure::Other(format!("that state is from another ensemble than the servers: {advice}")));
         }
-        self.go_back_to(State::Offline(state), &present, client, printer, async |what| ask_to_confirm(what)).await
-    }
-
-    /// A zxid that lacks a digit would name the time before the first txn, and so delete the whole subtree.
-    fn check_zxid(&self) -> Result<(), Failure> {
-        match self.past.before.or(self.past.at) {
-            Some(PointInTime::Zxid(zxid)) if zxid <= FIRST_ZXID => Err(Failure::Usage(format!(
-                "{} is before the first transaction: `quorate history -R` shows the zxids",
-                hex(zxid)
-            ))),
-            _ => Ok(()),
-        }
+        let earlier = Earlier::read(State::Offline(state), client, &self.path, &present, &selection).await?;
+        let source = Source { earlier, last: None, selection, is_offline: true };
+        self.go_back_to(&source, &present, client, printer, async |what| ask_to_confirm(what)).await
     }
 
     async fn go_back_to(
         &self,
-        state: State<'_>,
+        source: &Source,
         present: &Present,
         client: &Client,
         printer: &mut Printer,
         confirm: impl AsyncFnOnce(&str) -> Result<(), Failure>,
     ) -> Result<(), Failure> {
-        let earlier = Earlier::read(state, client, &self.path, present).await?;
-        let plan = plan::back_to(&earlier, present);
-        let transactions = Transactions::after(earlier.zxid, client, &self.path, present).await?;
+        let earlier = &source.earlier;
+        let plan = plan::back_to(earlier, present, &source.selection);
         let created = Vec::from_iter(plan.changes.iter().filter_map(Change::created).cloned());
         acls::check_digests(&created)?;
-        acls::check_privacy(&plan, &earlier, present)?;
+        acls::check_privacy(&plan, earlier, present)?;
         let are_new = true;
         let destination = Destination::read(client, &created, are_new).await?;
         let writer =
@@ -147,13 +192,23 @@ impl Undo {
         let rehearsed = writer.write(&plan.changes, &destination, self.allow_steps).await;
 
         // A closed output counts as a success, so its error must not come before the writing.
-        let printed = self.print_plan(&plan, &earlier, &transactions, printer);
+        let printed = self.print_plan(&plan, source, printer);
         earlier.warn_of_omissions();
         output::warn_of_exposure(&plan, present, true);
         let warning = "warning: the ACLs that come back grant more than the protected subtree around them does";
         print_list(warning, &destination.gains(&created));
+        if !earlier.changes.is_complete && created.iter().any(|znode| znode.acl.is_some()) {
+            print_message(
+                "warning: the history does not reach back that far, so access that was taken away since may come back",
+            );
+        }
+        warn_of_queues(&plan);
         rehearsed?;
-        let target = format!("{} as it was at zxid {}", escape_line(&self.path), hex(earlier.zxid));
+        let top = escape_line(&self.path);
+        let target = match earlier.is_partial {
+            true => format!("what these transactions have replaced in {top}"),
+            false => format!("{top} as it was at zxid {}", hex(earlier.zxid)),
+        };
         if plan.changes.is_empty() {
             let apart = if plan.kept.is_empty() { "" } else { "apart from the kept znodes, " };
             print_message(format_args!("nothing to undo: {apart}no persistent znode differs from {target}"));
@@ -166,7 +221,7 @@ impl Undo {
             }
             let writer = Writer { is_rehearsal: false, ..writer };
             let written = writer.write(&plan.changes, &destination, self.allow_steps).await;
-            if matches!(written, Err(Failure::Apply { made: 1.., .. })) && matches!(state, State::Past(_)) {
+            if matches!(written, Err(Failure::Apply { made: 1.., .. })) && !source.is_offline && !earlier.is_partial {
                 // Without a point, the next run would undo the last of these steps.
                 print_message(format_args!("to continue, name the same state: --at {}", hex(earlier.zxid)));
             }
@@ -176,23 +231,22 @@ impl Undo {
         printed
     }
 
-    fn print_plan(
-        &self,
-        plan: &Plan<'_>,
-        earlier: &Earlier,
-        transactions: &Transactions,
-        printer: &mut Printer,
-    ) -> Result<(), Failure> {
-        if printer.is_json() {
+    fn print_plan(&self, plan: &Plan<'_>, source: &Source, printer: &mut Printer) -> Result<(), Failure> {
+        let changes = &source.earlier.changes;
+        let printed = if printer.is_json() {
             let mut document = output::to_document(plan, self.show_values, self.dry_run);
-            document["zxid"] = hex(earlier.zxid).into();
-            document["transactions"] = transactions.to_document();
-            return printer.json(&document).and_then(|()| printer.flush());
-        }
-        let printed = output::print_lines(plan, self.show_values, printer);
+            document["zxid"] = hex(source.earlier.zxid).into();
+            changes.transactions.add_to(&mut document);
+            printer.json(&document).and_then(|()| printer.flush())
+        } else {
+            output::print_lines(plan, self.show_values, printer)
+        };
         // These come last, so that a long plan does not push them away from the question.
-        if !plan.changes.is_empty() {
-            transactions.print();
+        if !printer.is_json() && !plan.changes.is_empty() {
+            changes.transactions.print(&self.path, changes.is_complete);
+        }
+        if let Some(last) = source.last.as_ref().filter(|_| !plan.changes.is_empty()) {
+            last.warn();
         }
         printed
     }
@@ -216,4 +270,18 @@ impl Undo {
         }
         Ok(())
     }
+}
+
+/// Going back in a queue deletes jobs that wait, and brings back those that are done.
+fn warn_of_queues(plan: &Plan<'_>) {
+    let is_item = |change: &&Change<'_>| !matches!(change, Change::Update(..)) && has_sequence_number(change.path());
+    let queues = plan.changes.iter().filter(is_item).filter_map(|change| parent_of(change.path()));
+    let warning =
+        "warning: these look like queues, in which waiting jobs would go and finished ones return; see --exclude";
+    print_list(warning, &queues.map(str::to_owned).collect());
+}
+
+/// Ten digits that do not begin with 0 are more likely a time.
+fn has_sequence_number(path: &str) -> bool {
+    path.as_bytes().last_chunk::<10>().is_some_and(|end| end[0] == b'0' && end.iter().all(u8::is_ascii_digit))
 }

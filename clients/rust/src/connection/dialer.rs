@@ -104,6 +104,16 @@ impl Dialer {
         Dialer { receive_limiter, ..self }
     }
 
+    /// Returns a dialer with only the address at this index.
+    pub(super) fn only_to(&self, index: usize) -> Dialer {
+        Dialer {
+            addresses: vec![self.addresses[index].clone()],
+            races: Arc::new([Race::new(self.races[index].timeout)]),
+            round_trips: Arc::new(Mutex::new(vec![Duration::MAX])),
+            ..self.clone()
+        }
+    }
+
     pub(crate) fn for_watches(&self) -> Dialer {
         Dialer { is_for_watches: true, ..self.clone() }
     }

@@ -384,6 +384,14 @@ impl WatchService for FakeServer {
 impl ZnodeService for FakeServer {
     type StreamTreeStream = ResponseStream<v1::StreamTreeResponse>;
     type SearchStream = ResponseStream<v1::SearchResponse>;
+    type StreamChangesStream = ResponseStream<v1::StreamChangesResponse>;
+
+    async fn stream_changes(
+        &self,
+        _: Request<v1::StreamChangesRequest>,
+    ) -> Result<Response<Self::StreamChangesStream>, Status> {
+        Err(Status::unimplemented("as a server of 0.1.6"))
+    }
 
     async fn search(&self, _: Request<v1::SearchRequest>) -> Result<Response<Self::SearchStream>, Status> {
         unimplemented()
@@ -441,8 +449,9 @@ impl ZnodeService for FakeServer {
             let nodes: Vec<_> = state.znodes.iter().map(node).collect();
             (state.header(self.server_id), state.zxid, nodes)
         };
-        let message =
-            move |node| Ok(v1::StreamTreeResponse { header: Some(header), zxid, nodes: vec![node], at: None });
+        let message = move |node| {
+            Ok(v1::StreamTreeResponse { header: Some(header), zxid, nodes: vec![node], ..Default::default() })
+        };
         Ok(Response::new(stream::iter(nodes.into_iter().map(message)).boxed()))
     }
 

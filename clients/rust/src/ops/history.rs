@@ -1,14 +1,17 @@
 //! `ListChanges`: the changes of a znode or a subtree that a server still has.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_proto::v1;
+use quorate_proto::v1::stream_changes_request::Since;
 use tonic::Status;
 
 use super::rpc::{Reply, Rpc, RpcOperation};
+use super::streamed::{Batch, LogProgress, OnProgress, Streamed};
 use crate::connection::authorized_transport::AuthorizedTransport;
 use crate::dispatch::operation::raise_min_zxid;
-use crate::{Author, CallOptions, Client, Event, ZnodeKind};
+use crate::{Author, CallOptions, Client, Error, Event, PointInTime, ZnodeKind};
 
 impl Client {
     /// Lists a page of the changes of a znode, newest first. The znode need not exist. Servers keep the changes from
@@ -63,6 +66,46 @@ impl Rpc<ListChanges> {
         (self.operation.0.options, self.timeout) = (self.client.wire_options(&options), options.timeout);
         self
     }
+
+    /// Streams this page and all further ones back to `since`, and lets the server read its log on disk where its
+    /// memory ends. That takes seconds, during which `on_progress` is called. The time limit applies to each page and
+    /// each report.
+    /// ```no_run
+    /// # async fn example(client: quorate_client::Client) -> Result<(), quorate_client::Error> {
+    /// let mut pages = client.history("/config").recursive(true).continue_on_disk(None, |_| ()).await?;
+    /// while let Some(page) = pages.next().await? {
+    ///     println!("{} changes", page.changes.len());
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// See [`Error`]; [`crate::Reason::Unimplemented`] at a server up to 0.1.6.
+    pub async fn continue_on_disk(
+        self,
+        since: Option<PointInTime>,
+        on_progress: impl Fn(LogProgress) + Send + Sync + 'static,
+    ) -> Result<HistoryPages, Error> {
+        let v1::ListChangesRequest { path, before_zxid, limit, recursive, before_index, options } = self.operation.0;
+        let since = since.map(|point| match point {
+            PointInTime::Zxid(zxid) => Since::SinceZxid(zxid),
+            PointInTime::TimeMs(time_ms) => Since::SinceTimeMs(time_ms),
+        });
+        let request = v1::StreamChangesRequest {
+            path,
+            before_zxid,
+            limit,
+            recursive,
+            before_index,
+            since,
+            from_disk: true,
+            options,
+        };
+        let with_options = |options| v1::StreamChangesRequest { options, ..request.clone() };
+        let stream = Streamed::start(self.client, request.options.clone(), self.timeout, with_options).await?;
+        Ok(HistoryPages { stream, on_progress: OnProgress(Arc::new(on_progress)), timeout: self.timeout })
+    }
 }
 
 /// A page of the changes of a znode or a subtree.
@@ -79,8 +122,14 @@ pub struct History {
     /// For each change, the kind of its znode; `None` if the server has read the change from its log at its start.
     /// Servers up to 0.1.5 send none.
     pub kinds: Vec<Option<ZnodeKind>>,
+    /// For each change, whether its txn has also changed znodes outside of the subtree. Servers up to 0.1.6 send none.
+    pub reaches_outside: Vec<bool>,
     /// The server has all changes after this txn.
     pub since: u64,
+    /// About the time of that txn; 0 if there is none. Servers up to 0.1.6 send none.
+    pub since_time_ms: Option<i64>,
+    /// Whether [`Rpc::continue_on_disk`] may find earlier changes.
+    pub may_continue_on_disk: bool,
     /// Where the next page begins; `None` for the last one.
     pub next_before: Option<u64>,
     /// Not 0 if the page ends within the txn `next_before`.
@@ -99,16 +148,68 @@ impl RpcOperation for ListChanges {
         if recursive && !response.recursive {
             return Err(Status::unimplemented("this server cannot list the changes of a subtree: update the servers"));
         }
+        Ok((response.header, History::from_wire(response, client)))
+    }
+}
+
+impl History {
+    fn from_wire(response: v1::ListChangesResponse, client: &Client) -> History {
         let event = |event: v1::Event| v1::Event { path: client.root.to_client(event.path), ..event }.into();
-        let history = History {
+        History {
             changes: response.changes.into_iter().map(event).collect(),
             times_ms: response.times_ms,
             authors: response.authors.into_iter().map(Author::from_wire).collect(),
             kinds: response.modes.into_iter().map(ZnodeKind::from_wire).collect(),
+            reaches_outside: response.reaches_outside,
             since: response.since_zxid,
+            since_time_ms: response.since_time_ms,
+            may_continue_on_disk: response.may_continue_on_disk,
             next_before: response.next_before_zxid,
             next_before_index: response.next_before_index,
-        };
-        Ok((response.header, history))
+        }
+    }
+}
+
+/// The pages of a history that goes on with the server's log. See [`Rpc::continue_on_disk`].
+#[derive(Debug)]
+pub struct HistoryPages {
+    stream: Streamed<v1::StreamChangesResponse>,
+    on_progress: OnProgress,
+    timeout: Option<Duration>,
+}
+
+impl HistoryPages {
+    /// Returns the next page; `None` after the last one, whose [`History::since`] says how far back the list is
+    /// complete.
+    ///
+    /// # Errors
+    /// See [`Error`]. Another call can go on where the last page has ended, at any server.
+    pub async fn next(&mut self) -> Result<Option<History>, Error> {
+        loop {
+            self.stream.wait_for_log(&self.on_progress, self.timeout).await?;
+            if let Some(page) = self.stream.take_item() {
+                return Ok(Some(History::from_wire(page, &self.stream.client)));
+            }
+            if self.stream.has_ended() {
+                return Ok(None);
+            }
+            self.stream.receive(self.timeout).await?;
+        }
+    }
+}
+
+impl Batch for v1::StreamChangesResponse {
+    type Item = v1::ListChangesResponse;
+
+    fn header(&self) -> Option<&v1::ReplyHeader> {
+        self.header.as_ref()
+    }
+
+    fn take_items(&mut self) -> Vec<v1::ListChangesResponse> {
+        self.page.take().into_iter().collect()
+    }
+
+    fn progress(&self) -> Option<v1::LogProgress> {
+        self.progress
     }
 }

@@ -1,13 +1,14 @@
 //! `StreamTree`: streams a znode and its descendants, as of one zxid.
 
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures_util::future::BoxFuture;
 use futures_util::{Stream, TryStreamExt as _};
 use quorate_proto::v1;
 
-use super::streamed::{Batch, Streamed};
+use super::streamed::{Batch, LogProgress, OnProgress, Streamed};
 use crate::reply::TreeNode;
 use crate::{CallOptions, Client, Error, Reason};
 
@@ -28,6 +29,17 @@ pub enum PointInTime {
     TimeMs(i64),
 }
 
+impl PointInTime {
+    /// Whether the state includes a txn with this zxid and time.
+    #[must_use]
+    pub fn includes(self, zxid: u64, time_ms: i64) -> bool {
+        match self {
+            PointInTime::Zxid(last) => zxid <= last,
+            PointInTime::TimeMs(last_ms) => time_ms <= last_ms,
+        }
+    }
+}
+
 /// Builder of a [`Tree`]. Awaiting the builder starts the stream. See [`Client::stream_tree`].
 #[must_use = "a tree is streamed when this is awaited"]
 #[derive(Clone, Debug)]
@@ -35,13 +47,14 @@ pub struct StreamTree {
     client: Client,
     request: v1::StreamTreeRequest,
     at: Option<PointInTime>,
+    on_progress: Option<OnProgress>,
     options: CallOptions,
 }
 
 impl StreamTree {
     fn new(client: &Client, path: String) -> StreamTree {
         let request = v1::StreamTreeRequest { path, ..Default::default() };
-        StreamTree { client: client.clone(), request, at: None, options: CallOptions::default() }
+        StreamTree { client: client.clone(), request, at: None, on_progress: None, options: CallOptions::default() }
     }
 
     /// Includes the data of each znode.
@@ -83,6 +96,15 @@ impl StreamTree {
         self
     }
 
+    /// Lets the server read the state of [`Self::at`] from its log on disk, if its memory does not reach back that far.
+    /// That takes seconds, during which `on_progress` is called. The time limit then applies to each of these reports.
+    /// Servers up to 0.1.6 ignore this.
+    pub fn or_from_disk(mut self, on_progress: impl Fn(LogProgress) + Send + Sync + 'static) -> Self {
+        self.request.from_disk = true;
+        self.on_progress = Some(OnProgress(Arc::new(on_progress)));
+        self
+    }
+
     /// Sets all options. The time limit applies until the first znode arrives.
     pub fn options(mut self, options: CallOptions) -> Self {
         self.options = options;
@@ -100,7 +122,10 @@ impl StreamTree {
             PointInTime::TimeMs(time_ms) => v1::stream_tree_request::At::AtTimeMs(time_ms),
         });
         let request = |options| v1::StreamTreeRequest { at, options, ..self.request.clone() };
-        let opened = Streamed::open(self.client, &self.options, request).await.map(Tree);
+        let mut opened = Streamed::open(self.client, &self.options, request).await.map(Tree);
+        if let (Ok(tree), Some(on_progress)) = (&mut opened, &self.on_progress) {
+            tree.0.wait_for_log(on_progress, self.options.timeout).await?;
+        }
         match self.at {
             Some(point) => confirmed(point, opened).await,
             None => opened,
@@ -176,5 +201,9 @@ impl Batch for v1::StreamTreeResponse {
 
     fn take_items(&mut self) -> Vec<v1::TreeNode> {
         std::mem::take(&mut self.nodes)
+    }
+
+    fn progress(&self) -> Option<v1::LogProgress> {
+        self.progress
     }
 }

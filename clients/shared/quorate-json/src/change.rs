@@ -38,6 +38,10 @@ pub struct ChangeDocument<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = String, required = false, example = "persistent")]
     mode: Option<&'static str>,
+    /// Whether the txn has also changed znodes that are not at or below the listed path. Missing if it has not.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false, example = false)]
+    reaches_outside: bool,
     /// The metadata after the change; for a deletion, the last one.
     stat: StatDocument,
     /// The data after the change, in the given `encoding`; null for null data and for a deletion.
@@ -86,6 +90,7 @@ impl<'a> ChangeDocument<'a> {
             time: page.times_ms.get(at).copied().map(Timestamp),
             author: page.authors.get(at).and_then(Option::as_ref).map(AuthorDocument::from),
             mode: page.kinds.get(at).copied().flatten().map(ZnodeKind::as_str),
+            reaches_outside: page.reaches_outside.get(at) == Some(&true),
             stat: StatDocument::from(&change.stat),
             data,
             encoding,

@@ -17,7 +17,7 @@ fn stat(data: &[u8]) -> Option<v1::Stat> {
 }
 
 fn part(nodes: Vec<v1::TreeNode>) -> Result<v1::StreamTreeResponse, Status> {
-    Ok(v1::StreamTreeResponse { header: header(), zxid: ZXID, nodes, at: None })
+    Ok(v1::StreamTreeResponse { header: header(), zxid: ZXID, nodes, at: None, progress: None })
 }
 
 /// The response to calls that the tests get only on `SessionService.Channel`.
@@ -56,6 +56,14 @@ impl FakeServer {
 impl ZnodeService for FakeServer {
     type StreamTreeStream = ResponseStream<v1::StreamTreeResponse>;
     type SearchStream = ResponseStream<v1::SearchResponse>;
+    type StreamChangesStream = ResponseStream<v1::StreamChangesResponse>;
+
+    async fn stream_changes(
+        &self,
+        _: Request<v1::StreamChangesRequest>,
+    ) -> Result<Response<Self::StreamChangesStream>, Status> {
+        super::with_real_servers()
+    }
 
     async fn search(&self, _: Request<v1::SearchRequest>) -> Result<Response<Self::SearchStream>, Status> {
         super::with_real_servers()

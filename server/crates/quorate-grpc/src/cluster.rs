@@ -207,6 +207,7 @@ fn status_response(reply: Reply, _: &ReplyContext, header: Option<v1::ReplyHeade
     let Status {
         role: _,
         epoch: _,
+        history_time_ms: _,
         leader,
         serving,
         amnesiac,

@@ -3,7 +3,7 @@
 //!
 //! This file has what several kinds of messages share: refusals, paths, stats and ACLs.
 
-mod history;
+pub(crate) mod history;
 mod members;
 mod read;
 mod reply;

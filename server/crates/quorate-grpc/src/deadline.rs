@@ -68,6 +68,7 @@ pub(super) fn idempotency_of(method: Method) -> Idempotency {
         Method::Znode(Znode::Get | Znode::Exists | Znode::ListChildren | Znode::GetAcl | Znode::MultiRead)
         | Method::Znode(Znode::StreamTree | Znode::Search | Znode::ListChanges | Znode::Sync | Znode::GetEphemerals)
         | Method::Znode(Znode::CheckAccess | Znode::ExplainAccess | Znode::CountDescendants | Znode::GetSize)
+        | Method::Znode(Znode::StreamChanges)
         | Method::Session(Session::KeepAlive | Session::Touch | Session::ListSessions)
         | Method::Watch(Watch::Watch | Watch::Subscribe)
         | Method::Lock(Lock::Renew | Lock::Observe)

@@ -91,6 +91,11 @@ pub(super) trait StreamHandler: Send + Unpin + 'static {
 
     fn on_delivery(&mut self, delivery: Delivery, published: &Published, outgoing: &mut Outgoing) -> Flow;
 
+    /// Handles the next thing that the handler gets from elsewhere than the replica.
+    fn poll_own(&mut self, _: &mut Context<'_>, _: &Published, _: &mut Outgoing) -> Poll<Flow> {
+        Poll::Pending
+    }
+
     /// Returns the most harmful effect of repeating the requests that have no reply yet.
     fn pending_idempotency(&self) -> Idempotency {
         Idempotency::Read
@@ -305,6 +310,10 @@ impl<H: StreamHandler> Exchange<H> {
         Poll::Ready(())
     }
 
+    fn poll_handler(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        self.handler.poll_own(cx, &self.published, &mut self.outgoing).map(|flow| self.apply(flow))
+    }
+
     fn apply(&mut self, flow: Flow) {
         if let Flow::Break(end) = flow {
             self.end.get_or_insert(end);
@@ -347,7 +356,8 @@ impl<H: StreamHandler> Stream for Exchange<H> {
         let this = self.get_mut();
         loop {
             this.poll_client(true, cx);
-            let is_idle = this.end.is_none() && this.poll_deliveries(cx).is_pending();
+            let is_idle =
+                this.end.is_none() && this.poll_deliveries(cx).is_pending() && this.poll_handler(cx).is_pending();
             this.release_answered_reservations();
             this.end_with_credentials(is_idle);
             if let Some(message) = this.handler.next_response(|| reply_header(&this.published.header())) {

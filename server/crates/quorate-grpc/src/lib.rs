@@ -31,6 +31,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 mod api;
+mod changes;
 mod channel;
 mod cluster;
 mod codec;
@@ -39,6 +40,7 @@ mod contained_call;
 mod convert;
 mod credentials;
 mod deadline;
+mod disk_reading;
 mod drain_on_drop;
 mod error;
 mod exchange;

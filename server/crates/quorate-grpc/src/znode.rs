@@ -5,9 +5,10 @@ use quorate_proto::rpc::ZnodeMethod;
 use super::convert::{self, response};
 use super::incoming_call::IncomingCall;
 use super::responses::Answer;
-use super::{explanation, search, tree};
+use super::{changes, explanation, search, tree};
 
 pub(super) async fn serve(method: ZnodeMethod, call: IncomingCall<'_>) -> Answer {
+    let handles = &call.router.handles;
     match method {
         ZnodeMethod::Create => call.request(convert::create, response::create).await,
         ZnodeMethod::Get => call.request(convert::get, response::get).await,
@@ -15,7 +16,10 @@ pub(super) async fn serve(method: ZnodeMethod, call: IncomingCall<'_>) -> Answer
         ZnodeMethod::SetData => call.request(convert::set_data, response::set_data).await,
         ZnodeMethod::Delete => call.request(convert::delete, response::delete).await,
         ZnodeMethod::ListChildren => call.request(convert::list_children, response::list_children).await,
-        ZnodeMethod::StreamTree => call.subscribe(tree::begin).await,
+        ZnodeMethod::StreamTree => call.subscribe(|call, request, out| tree::begin(handles, call, request, out)).await,
+        ZnodeMethod::StreamChanges => {
+            call.subscribe(|call, request, out| changes::begin(handles, call, request, out)).await
+        }
         ZnodeMethod::Search => call.subscribe(search::begin).await,
         ZnodeMethod::ListChanges => call.request(convert::list_changes, response::list_changes).await,
         ZnodeMethod::GetAcl => call.request(convert::get_acl, response::get_acl).await,

@@ -70,7 +70,7 @@ pub enum Category {
     LockWaits,
     /// The streams that are no subscribers: those that keep sessions alive, carry pipelined calls, or send trees.
     OtherStreams,
-    /// Trees and backups that are being sent over HTTP.
+    /// Trees and backups that are being sent over HTTP, and a subtree that is being read from the log.
     Downloads,
     Watches,
     /// The reservations in the pool's inbound budget.

@@ -28,7 +28,7 @@ mod znode_changes;
 
 pub(crate) use acl_log::LoggedAcl;
 pub(crate) use changes::{ChangeRef, Changes};
-pub(crate) use past_state::PastState;
+pub use past_state::PastState;
 use protections::Protection;
 use quiet::LastChanges;
 pub(crate) use quiet::Prefixes;

@@ -167,6 +167,9 @@ impl Replica {
             TxnBody::BindSession { id, .. } => self.sessions.on_bound(id),
             _ => {}
         }
+        if txn.completes_restore() && self.cx.tree.takeover().is_none_or(|takeover| !takeover.phase.follows()) {
+            self.snapshots.on_restored(zxid);
+        }
         self.answer_write(zxid, txn);
         if let TxnBody::CloseSession { id, .. } = txn.body {
             self.sessions.on_ended(id, &mut self.cx);

@@ -5,7 +5,8 @@
 //!
 //! A snapshot begins when enough was logged since the last one, when disk space is short, or when a client requests a
 //! snapshot of the current state. If several clients request one while an earlier snapshot is being written, they share
-//! the next snapshot. A snapshot also begins when data on the disk turns out to be damaged: see `repair`.
+//! the next snapshot. A snapshot also begins when data on the disk turns out to be damaged: see `repair`. And one
+//! begins after a restore, because no replay of the log can pass that: see `watch/replay`.
 //!
 //! In two cases, clients get a snapshot that serves only their backups: while another server disputes the state, which
 //! must then reach neither the files nor learners; and while the disk cannot take the snapshot for a repair, when the
@@ -40,6 +41,8 @@ pub(crate) struct Snapshots {
     /// Zxid of the newest verified snapshot.
     newest: Zxid,
     state: State,
+    /// The last txn that has completed a restore, until a snapshot of it begins.
+    restored: Option<Zxid>,
     /// Records submitted before the last snapshot began.
     records_before: u64,
     /// Bytes submitted before the last snapshot began.
@@ -110,6 +113,7 @@ impl Snapshots {
         Snapshots {
             newest,
             state: State::Idle,
+            restored: None,
             records_before: 0,
             bytes_before: 0,
             waiters: Vec::new(),
@@ -160,6 +164,10 @@ impl Snapshots {
         if matches!(self.state, State::Writing { .. }) {
             self.state = State::Idle;
         }
+    }
+
+    pub(crate) fn on_restored(&mut self, zxid: Zxid) {
+        self.restored = Some(zxid);
     }
 
     /// Lets the next snapshot begin immediately, because the disk has become full.
@@ -213,7 +221,8 @@ impl Snapshots {
             return self.begin_backup(cx);
         }
         let is_requested = !self.waiters.is_empty() && self.dispute == Dispute::None;
-        let is_due = fits && (has_logged_enough || is_urgent || damage.is_some()) || is_requested;
+        let is_restored = self.restored.is_some_and(|zxid| zxid > self.newest);
+        let is_due = fits && (has_logged_enough || is_urgent || damage.is_some() || is_restored) || is_requested;
         let may_begin = matches!(self.state, State::Idle) && !self.is_held;
         if !is_due || !may_begin || cx.tree.applied() == self.newest && damage.is_none() {
             return;
@@ -222,6 +231,7 @@ impl Snapshots {
             return self.fail_waiters(&restore_in_progress(), cx);
         }
         self.retry_at_ms = cx.now_ms() + SNAPSHOT_RETRY_MS;
+        self.restored = None;
         self.records_before = in_flight.submitted_records;
         self.bytes_before = in_flight.submitted_bytes;
         let is_urgent = level != SpaceLevel::Ample || damage == Some(Damage::Log);

@@ -27,6 +27,7 @@ impl Replica {
             applied: self.cx.tree.applied(),
             snapshot: self.snapshots.newest(),
             history: self.watches.history().start(),
+            history_time_ms: self.watches.history().oldest_state().time_ms,
             disk_full: self.disk_space.is_full(),
             sync_ms: self.cx.agreement.zab.disk_ms(),
             awaits: self.cx.agreement.zab.awaited_founders().unwrap_or_default(),

@@ -60,6 +60,7 @@ mod past_znodes;
 mod recent;
 mod registry;
 mod replaced;
+pub(crate) mod replay;
 mod rollback;
 pub(crate) mod sample;
 mod slice;

@@ -10,6 +10,7 @@ use quorate_types::{ClusterId, ServerId};
 
 use crate::audit::AuditLog;
 use crate::clock::Clock;
+use crate::disk_history::DiskHistory;
 use crate::events::Events;
 use crate::inbox::Inbox;
 use crate::inbox::tenant_traffic::Traffic;
@@ -31,6 +32,7 @@ pub struct Handles {
     pub metrics: Arc<Metrics>,
     pub events: Events,
     pub monitor: Monitor,
+    pub disk_history: DiskHistory,
     pub stage_times: Arc<StageTimes>,
     pub audit: Option<AuditLog>,
     /// Requests that take this long are logged.
@@ -68,6 +70,7 @@ impl Handles {
             events: Events::new(&metrics),
             metrics,
             monitor: Monitor::default(),
+            disk_history: DiskHistory::default(),
             stage_times: Arc::default(),
             audit,
             slow_ms,

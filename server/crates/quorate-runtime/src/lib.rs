@@ -12,7 +12,8 @@
 //! the log thread and the snapshot thread, which run the code in [`durable`]. The other parts of a server use the
 //! runtime through its [`handles`]. They read [`published`] without a request to the replica, and report to
 //! [`telemetry`] and to the [`audit`] log. [`events`] keeps the causes of elections and of the ends of sessions.
-//! [`monitor`] collects the figures, the load and the events of all servers.
+//! [`monitor`] collects the figures, the load and the events of all servers. [`disk_history`] reads the past from the
+//! log.
 //!
 //! Tenants are served fairly, and have limits:
 //!
@@ -32,6 +33,7 @@ pub mod client_origin;
 pub mod clock;
 pub mod delivery_queue;
 pub mod disk;
+pub mod disk_history;
 pub mod driver;
 pub mod durable;
 pub mod events;

@@ -150,6 +150,10 @@ pub struct Config {
     pub snapshot_records: Option<u64>,
     /// Log size between two snapshots.
     pub snapshot_bytes: Option<u64>,
+    /// How long the archive keeps the log; zero for no archive.
+    pub log_retention: Duration,
+    /// Size of the archive.
+    pub log_retention_bytes: Option<u64>,
     /// Size of one log file.
     pub segment_bytes: Option<u64>,
     pub outbox: OutboxLimits,
@@ -226,6 +230,12 @@ impl Settings {
         if let Some(bytes) = snapshot_bytes {
             check("snapshot_bytes", bytes, bytes >= MIB, "it must be at least 1MiB")?;
         }
+        let retention_text = self.log_retention.as_deref().unwrap_or("off");
+        let log_retention = match retention_text {
+            "off" | "0" => Some(Duration::ZERO),
+            text => quorate_text::duration::parse(text, &["s", "m", "h", "d"]),
+        };
+        check("log_retention", retention_text, log_retention.is_some(), "write a time such as 12h or 3d, or off")?;
         let read_timeout_ms = self.read_timeout_ms.unwrap_or(30_000);
         let reason = "it must be at least 1000, so that a client has time to read";
         check("read_timeout_ms", read_timeout_ms, read_timeout_ms >= 1_000, reason)?;
@@ -356,6 +366,8 @@ impl Settings {
             expiry_interval_ms,
             snapshot_records: self.snapshot_records,
             snapshot_bytes,
+            log_retention: log_retention.unwrap_or_default(),
+            log_retention_bytes: self.log_retention_bytes.map(|size| size.0),
             segment_bytes,
             outbox: OutboxLimits { bytes_max: outbox_bytes_max, watch_bytes_max, ..outbox },
             read_timeout: Duration::from_millis(read_timeout_ms),

@@ -6,6 +6,7 @@
 //! gen-<n>/log-<segment id>.qlog     a segment of the log
 //! gen-<n>/snap-<zxid>.qsnap         the state at a zxid
 //! gen-<n>/snap-<zxid>.tmp           a snapshot being written
+//! gen-<n>/archive-*                 older segments and snapshots, only for reading the past: see `archive`
 //! gen-<n>/ages                      ages of txns, for the lifetimes of znodes; may be lost
 //! gen-<n>/reserve.tmp               space reserved for the next snapshot
 //! gen-<n>/start-over.tmp            the other generations are damaged, and have yet to be set aside
@@ -17,6 +18,7 @@
 //! it builds the next generation beside the current one, and one write of `meta` switches to it. So a crash leaves the
 //! old generation or the new one, never a mixture.
 
+use std::io::ErrorKind;
 use std::sync::Arc;
 
 use quorate_types::Zxid;
@@ -71,6 +73,17 @@ pub fn snapshot(generation: u64, zxid: Zxid) -> String {
     format!("{}/snap-{:016x}.qsnap", generation_dir(generation), zxid.0)
 }
 
+/// The path of an archived segment, which holds the records after `after` up to `last`.
+#[must_use]
+pub fn archived_segment(generation: u64, id: u64, after: Zxid, last: Zxid) -> String {
+    format!("{}/archive-log-{id:016x}-{:016x}-{:016x}.qlog", generation_dir(generation), after.0, last.0)
+}
+
+#[must_use]
+pub fn archived_snapshot(generation: u64, zxid: Zxid) -> String {
+    format!("{}/archive-snap-{:016x}.qsnap", generation_dir(generation), zxid.0)
+}
+
 /// The path of a snapshot that is being written.
 #[must_use]
 pub fn snapshot_tmp(generation: u64, zxid: Zxid) -> String {
@@ -105,6 +118,13 @@ pub enum Name {
     Segment(u64),
     /// A complete snapshot.
     Snapshot(Zxid),
+    /// See [`archived_segment`].
+    ArchivedSegment {
+        id: u64,
+        after: Zxid,
+        last: Zxid,
+    },
+    ArchivedSnapshot(Zxid),
     /// Space for the next snapshot.
     Reserve,
     /// Another `.tmp` file, such as a snapshot that was being written when a process ended.
@@ -124,6 +144,13 @@ impl Name {
             digits.parse().ok().map(Name::Damaged)
         } else if let Some(digits) = name.strip_prefix("before-recovery-") {
             digits.parse().ok().map(Name::Replaced)
+        } else if let Some(rest) = name.strip_prefix("archive-log-") {
+            match rest.split(['-', '.']).map_while(hex).collect::<Vec<u64>>()[..] {
+                [id, after, last] => Some(Name::ArchivedSegment { id, after: Zxid(after), last: Zxid(last) }),
+                _ => None,
+            }
+        } else if let Some(rest) = name.strip_prefix("archive-snap-") {
+            rest.strip_suffix(".qsnap").and_then(hex).map(|zxid| Name::ArchivedSnapshot(Zxid(zxid)))
         } else if let Some(stem) = name.strip_suffix(".qlog") {
             stem.strip_prefix("log-").and_then(hex).map(Name::Segment)
         } else if let Some(stem) = name.strip_suffix(".qsnap") {
@@ -152,6 +179,8 @@ impl Name {
             Name::Replaced(generation) => replaced_dir(generation) == name,
             Name::Segment(id) => file(segment(0, id)),
             Name::Snapshot(zxid) => file(snapshot(0, zxid)),
+            Name::ArchivedSegment { id, after, last } => file(archived_segment(0, id, after, last)),
+            Name::ArchivedSnapshot(zxid) => file(archived_snapshot(0, zxid)),
             Name::Reserve | Name::Unfinished | Name::Other => true,
         }
     }
@@ -192,6 +221,14 @@ impl<D: Disk> DataDir<D> {
         self.disk.remove(path).during("remove", path)
     }
 
+    /// For a file that an operator or another thread may have removed already.
+    pub(crate) fn remove_if_present(&self, path: &str) -> Result<(), IoError> {
+        match self.remove(path) {
+            Err(error) if error.source.kind() == ErrorKind::NotFound => Ok(()),
+            removed => removed,
+        }
+    }
+
     pub(crate) fn generations(&self) -> Result<Vec<u64>, IoError> {
         let generation = |name| if let Name::Generation(generation) = name { Some(generation) } else { None };
         Ok(self.names("")?.into_iter().filter_map(generation).collect())
@@ -220,7 +257,7 @@ impl<D: Disk> DataDir<D> {
 
     pub(crate) fn remove_dir_with_files(&self, dir: &str) -> Result<(), IoError> {
         for name in self.disk.list(dir).during("list", dir)? {
-            self.remove(&format!("{dir}/{name}"))?;
+            self.remove_if_present(&format!("{dir}/{name}"))?;
         }
         self.disk.remove_dir(dir).during("remove directory", dir)
     }

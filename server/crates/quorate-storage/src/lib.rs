@@ -6,13 +6,14 @@
 //!
 //! Reading order: [`disk`] (the required file system operations), [`layout`] (the files), [`meta`] (the accepted epoch
 //! and other promises), [`log`] (the history), [`snapshot`] (states), [`Storage::open`] (recovery). [`ReadOnlyLog`]
-//! reads a log without locking the directory.
+//! reads a log without locking the directory, and the [`archive`] keeps older records for reading the past.
 //!
 //! Requirement on the hardware: after a write that a loss of power has interrupted, each byte of a sector has either
 //! the old or the new value. NVMe promises this for a logical block. So a finished batch is safe even if the next batch
 //! begins in the same sector.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
+pub mod archive;
 mod bootstrap;
 mod bytes_le;
 mod damaged;
@@ -31,6 +32,7 @@ mod small_file;
 pub mod snapshot;
 mod storage;
 
+pub use archive::{Disposal, Retention, StoredLog};
 pub use bootstrap::{Bootstrap, Replacement};
 pub use disk::{Disk, DiskFile};
 pub use error::{Corruption, IoError};

@@ -28,6 +28,7 @@ pub(crate) use self::find::{ReadError, find_position, visit_after};
 pub use self::recover::TornTail;
 pub(crate) use self::recover::{EpochTable, Scan, segment_ids};
 pub(crate) use self::segment::{DATA_OFFSET, Segment, SegmentHeader};
+use crate::archive::Disposal;
 use crate::error::{Corruption, During, IoError};
 use crate::layout::{self, DataDir};
 use crate::{Disk, DiskFile, MetaFile, Salt};
@@ -431,22 +432,23 @@ impl<D: Disk> Log<D> {
     /// # Errors
     /// After [`LogError::Full`], some of these segments remain, because some file systems need space for a removal.
     /// Other errors are fatal.
-    pub fn purge(&mut self, oldest_snapshot: Zxid) -> Result<(), LogError> {
+    pub fn purge(&mut self, oldest_snapshot: Zxid, disposal: Disposal) -> Result<(), LogError> {
         // While replaced segments are on the disk, the segments before them must stay: the next start looks there for
         // the record after which the replacement begins.
         self.remove_replaced()?;
         while let Some(id) = self.skipped.first() {
-            match self.dir.remove(&layout::segment(self.identity.generation, *id)) {
-                // An operator has deleted the file.
-                Err(error) if error.source.kind() == std::io::ErrorKind::NotFound => {}
-                removed => removed.map_err(LogError::retryable_or_fatal)?,
-            }
+            let path = layout::segment(self.identity.generation, *id);
+            self.dir.remove_if_present(&path).map_err(LogError::retryable_or_fatal)?;
             self.skipped.remove(0);
         }
         while self.segments.get(1).is_some_and(|second| second.start.zxid <= oldest_snapshot) {
             // Each removal is durable before the next, so that a loss of power leaves no gap between segments.
             self.sync_dir().map_err(LogError::retryable_or_fatal)?;
-            self.dir.remove(&self.segments[0].path).map_err(LogError::retryable_or_fatal)?;
+            let Segment { id, path, start, last, .. } = &self.segments[0];
+            let archived = layout::archived_segment(self.identity.generation, *id, start.zxid, last.zxid);
+            if !disposal.archive(&self.dir, path, &archived) {
+                self.dir.remove(path).map_err(LogError::retryable_or_fatal)?;
+            }
             self.segments.remove(0);
         }
         Ok(())

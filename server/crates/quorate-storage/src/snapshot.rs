@@ -21,7 +21,6 @@ pub(crate) mod reserve;
 mod writer;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::ErrorKind;
 
 use bytes::Bytes;
 use quorate_types::{ClusterId, Epoch, LogPosition, Zxid};
@@ -36,6 +35,7 @@ pub use self::parser::{Damage, SnapshotParser, SnapshotPart};
 pub use self::reader::SnapshotReader;
 pub(crate) use self::writer::FileSource;
 pub use self::writer::SnapshotWriter;
+use crate::archive::{self, Disposal};
 use crate::error::{Corruption, During, IoError};
 use crate::layout::{self, DataDir, Name};
 use crate::{Disk, DiskFile};
@@ -98,6 +98,8 @@ pub struct Snapshots<D: Disk> {
     kept_min: usize,
     /// The size of a log segment.
     segment_bytes: u64,
+    /// See [`crate::Options::archives`].
+    archives: bool,
     infos: BTreeMap<Zxid, SnapshotInfo>,
     /// Invalid or unreadable files with a snapshot's name.
     damaged: Vec<Corruption>,
@@ -112,6 +114,7 @@ pub(crate) struct SnapshotOptions {
     pub(crate) kept_min: usize,
     pub(crate) flush_bytes: u64,
     pub(crate) segment_bytes: u64,
+    pub(crate) archives: bool,
 }
 
 impl<D: Disk> Snapshots<D> {
@@ -122,10 +125,10 @@ impl<D: Disk> Snapshots<D> {
         generation: u64,
         options: SnapshotOptions,
     ) -> Result<Snapshots<D>, IoError> {
-        let SnapshotOptions { kept_min, flush_bytes, segment_bytes } = options;
+        let SnapshotOptions { kept_min, flush_bytes, segment_bytes, archives } = options;
         let dir = SnapshotDir::new(dir.clone(), cluster_id, generation, flush_bytes);
         let (infos, damaged, condemned, unreadable) = (BTreeMap::new(), Vec::new(), BTreeSet::new(), None);
-        let mut snapshots = Snapshots { dir, kept_min, segment_bytes, infos, damaged, condemned, unreadable };
+        let mut snapshots = Snapshots { dir, kept_min, segment_bytes, archives, infos, damaged, condemned, unreadable };
         snapshots.load()?;
         Ok(snapshots)
     }
@@ -142,6 +145,8 @@ impl<D: Disk> Snapshots<D> {
                 | Name::Damaged(_)
                 | Name::Replaced(_)
                 | Name::Segment(_)
+                | Name::ArchivedSegment { .. }
+                | Name::ArchivedSnapshot(_)
                 | Name::Reserve
                 | Name::Other => {}
             }
@@ -335,15 +340,19 @@ impl<D: Disk> Snapshots<D> {
     /// # Errors
     /// See [`SnapshotError`].
     pub fn purge(&mut self) -> Result<Option<Zxid>, SnapshotError> {
-        self.purge_except(self.kept_min)
+        self.purge_except(self.kept_min, if self.archives { Disposal::Archive } else { Disposal::Remove })
     }
 
-    /// Removes all snapshots except the newest verified one, because space is short. See [`Snapshots::purge`].
+    /// Removes the archive, and all snapshots except the newest verified one, because space is short. See
+    /// [`Snapshots::purge`].
     ///
     /// # Errors
     /// See [`SnapshotError`].
     pub fn purge_all_but_newest(&mut self) -> Result<Option<Zxid>, SnapshotError> {
-        self.purge_except(1)
+        if self.archives {
+            archive::clear(self.dir.data_dir(), self.generation())?;
+        }
+        self.purge_except(1, Disposal::Remove)
     }
 
     /// Reserves `bytes` for the next snapshot, or as much as possible, and returns how much is reserved. With
@@ -360,24 +369,24 @@ impl<D: Disk> Snapshots<D> {
         reserve::shorten(self.dir.data_dir(), self.generation(), YIELDED_BYTES)
     }
 
-    fn remove(&mut self, zxid: Zxid) -> Result<(), IoError> {
-        match self.dir.data_dir().remove(&layout::snapshot(self.generation(), zxid)) {
-            // An operator has deleted the file.
-            Err(error) if error.source.kind() == ErrorKind::NotFound => {}
-            removed => removed?,
+    fn remove(&mut self, zxid: Zxid, disposal: Disposal) -> Result<(), IoError> {
+        let path = layout::snapshot(self.generation(), zxid);
+        let dir = self.dir.data_dir();
+        if !disposal.archive(dir, &path, &layout::archived_snapshot(self.generation(), zxid)) {
+            dir.remove_if_present(&path)?;
         }
         self.infos.remove(&zxid);
         self.condemned.remove(&zxid);
         Ok(())
     }
 
-    fn purge_except(&mut self, kept: usize) -> Result<Option<Zxid>, SnapshotError> {
+    fn purge_except(&mut self, kept: usize, disposal: Disposal) -> Result<Option<Zxid>, SnapshotError> {
         let mut verified = 0;
         let mut oldest_kept = None;
         let newest_first: Vec<Zxid> = self.infos.keys().rev().copied().collect();
         for zxid in newest_first {
             if oldest_kept.is_some() {
-                self.remove(zxid)?;
+                self.remove(zxid, disposal)?;
                 continue;
             }
             let is_verified = self.infos.get(&zxid).is_some_and(|info| info.verified);
@@ -398,7 +407,7 @@ impl<D: Disk> Snapshots<D> {
         while let Some(&zxid) = self.condemned.first()
             && self.infos.range(zxid..).any(|(_, newer)| newer.verified)
         {
-            self.remove(zxid)?;
+            self.remove(zxid, Disposal::Remove)?;
         }
         self.dir.data_dir().sync_dir(&layout::generation_dir(self.generation()))?;
         Ok(oldest_kept)

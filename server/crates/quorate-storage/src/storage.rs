@@ -3,6 +3,7 @@
 use quorate_types::{ClusterId, Epoch, LogPosition, ServerId, Zxid};
 use thiserror::Error;
 
+use crate::archive;
 use crate::error::{Corruption, During, IoError};
 use crate::layout::{self, DataDir, META, Name};
 use crate::log::{self, EpochTable, Log, LogError, LogIdentity, TornTail};
@@ -20,6 +21,8 @@ pub struct Options {
     pub snapshots_kept: usize,
     /// The number of bytes after which a snapshot that is being written is synced.
     pub snapshot_flush_bytes: u64,
+    /// Whether a purge moves its files to the [`archive`], unless space is short.
+    pub archives: bool,
 }
 
 impl Default for Options {
@@ -28,6 +31,7 @@ impl Default for Options {
             segment_bytes: log::SEGMENT_BYTES,
             snapshots_kept: snapshot::KEPT_MIN,
             snapshot_flush_bytes: snapshot::FLUSH_BYTES,
+            archives: false,
         }
     }
 }
@@ -222,6 +226,7 @@ impl<D: Disk> Storage<D> {
             kept_min: options.snapshots_kept,
             flush_bytes: options.snapshot_flush_bytes,
             segment_bytes: options.segment_bytes,
+            archives: options.archives,
         };
         let mut snapshots = Snapshots::open(&dir, cluster_id, generation, snapshot_options)?;
         let snapshot = newest_snapshot_in_log(&mut snapshots, &log)?;
@@ -338,7 +343,13 @@ pub(crate) fn prepare<D: Disk>(disk: D) -> Result<(DataDir<D>, u64), InitializeE
 pub(crate) fn greatest_generation<D: Disk>(dir: &DataDir<D>) -> Result<u64, IoError> {
     let numbers = dir.names("")?.into_iter().filter_map(|name| match name {
         Name::Generation(generation) | Name::Damaged(generation) | Name::Replaced(generation) => Some(generation),
-        Name::Segment(_) | Name::Snapshot(_) | Name::Reserve | Name::Unfinished | Name::Other => None,
+        Name::Segment(_)
+        | Name::Snapshot(_)
+        | Name::ArchivedSegment { .. }
+        | Name::ArchivedSnapshot(_)
+        | Name::Reserve
+        | Name::Unfinished
+        | Name::Other => None,
     });
     Ok(numbers.max().unwrap_or(0))
 }
@@ -375,7 +386,9 @@ pub(crate) fn lock<D: Disk>(disk: D) -> Result<Option<DataDir<D>>, IoError> {
 fn release_space<D: Disk>(dir: &DataDir<D>, meta: &Meta) -> Result<bool, IoError> {
     // A server with complete data has replaced the content of its damaged generations with a copy from other servers.
     let is_complete = meta.completeness == Completeness::Complete;
-    Ok(reserve::release(dir, meta.generation)? || is_complete && damaged::remove(dir, meta.cluster_id)?)
+    Ok(archive::clear(dir, meta.generation)?
+        || reserve::release(dir, meta.generation)?
+        || is_complete && damaged::remove(dir, meta.cluster_id)?)
 }
 
 pub(crate) fn release_reserves<D: Disk>(dir: &DataDir<D>) -> Result<bool, IoError> {

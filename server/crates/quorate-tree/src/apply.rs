@@ -4,6 +4,7 @@
 //! was wrong, or this server's history differs from the leader's. The txn that closes a session may omit its
 //! ephemerals: the tree finds them, and deletes them in the order of their paths.
 
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -46,6 +47,7 @@ impl Tree {
                     let index = changes.len() as u32;
                     changes.extend(self.apply_op(Context { index, ..context }, op));
                 }
+                set_previous_acls(&mut changes, &self.acl_changes);
             }
             TxnBody::OpenSession { id, timeout_ms, secret, tenant } => {
                 self.open_session(*id, *timeout_ms, *secret, *tenant)
@@ -153,6 +155,7 @@ impl Tree {
             stat: self.slab[id].stat(),
             data: self.slab[id].shared_data().or_else(|| data.cloned()),
             previous_data: None,
+            previous_acl: Acl::OPEN,
             acl: acl.clone(),
             parent_acl: self.acl_of(parent).clone(),
             before_image: Some(BeforeImage { kind, overwritten }),
@@ -207,6 +210,7 @@ impl Tree {
             stat,
             data: None,
             previous_data: znode.into_data(),
+            previous_acl: Acl::OPEN,
             acl,
             parent_acl: self.acl_of(parent).clone(),
             before_image: Some(before_image),
@@ -241,6 +245,7 @@ impl Tree {
             stat,
             data: self.slab[id].shared_data().or_else(|| data.cloned()),
             previous_data,
+            previous_acl: Acl::OPEN,
             acl: self.acl_of(id).clone(),
             // Not used: a data change does not change the parent's children.
             parent_acl: self.acl_of(id).clone(),
@@ -315,5 +320,22 @@ impl Tree {
         let key = ClientKey::new(txn.session, fingerprint);
         self.results.store(&mut self.digest, key, fingerprint, result, txn.time_ms);
         self.sessions.set_result_bytes(txn.session, || self.results.bytes_of(key));
+    }
+}
+
+/// A txn that opens a znode and replaces its secret has never shown that secret to the new readers.
+fn set_previous_acls(changes: &mut [Change], acl_changes: &[AclChange]) {
+    if acl_changes.is_empty() {
+        return;
+    }
+    let mut acl_changes = acl_changes.iter().peekable();
+    let mut guards: BTreeMap<&str, &Acl> = BTreeMap::new();
+    for change in changes {
+        while let Some(earlier) = acl_changes.next_if(|acl_change| acl_change.index <= change.index) {
+            guards.entry(&earlier.path).or_insert(&earlier.before);
+        }
+        if let Some(guard) = guards.remove(change.path.as_str()) {
+            change.previous_acl = guard.clone();
+        }
     }
 }

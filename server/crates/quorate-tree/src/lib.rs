@@ -61,6 +61,7 @@ mod restore;
 mod scope_check;
 
 // The state at an earlier zxid.
+mod excerpt;
 mod snapshot;
 mod view;
 mod walk;
@@ -70,6 +71,7 @@ pub(crate) mod tests;
 
 pub use ages::TxnAges;
 pub use count::DescendantCount;
+pub use excerpt::{Excerpt, Scope};
 pub use expiry_sweep::{ExpiredBatch, ExpiredZnode, ExpirySweep};
 pub use flip::Flip;
 pub use gradual_map::GradualMap;
@@ -84,8 +86,10 @@ pub use reserved::{CONFIG, is_own_znode};
 pub use scope_check::{check_scope, required_scope};
 pub use sessions::Session;
 pub use slab::GradualSlab;
-pub use snapshot::{CHUNK_BYTES_MAX, SnapshotDecoder, SnapshotEncoder, SnapshotError, strip_timeline};
-pub use tenants::{LIFETIME_S_MAX, SHORT_LIFETIME_S_MAX, TenantRecord, Tenants};
+pub use snapshot::{
+    CHUNK_BYTES_MAX, ExcerptDecoder, SnapshotDecoder, SnapshotEncoder, SnapshotError, strip_timeline, time_and_timeline,
+};
+pub use tenants::{LIFETIME_S_MAX, SHORT_LIFETIME_S_MAX, TenantRecord, Tenants, is_registry};
 pub use tree::{Memory, Tree};
 pub use view::ViewId;
 pub use walk::{Walk, WalkItem};

@@ -12,6 +12,7 @@
 
 mod decoder;
 mod encoder;
+mod excerpt_decoder;
 mod record;
 mod timeline;
 
@@ -19,6 +20,7 @@ use core::fmt;
 
 pub use decoder::SnapshotDecoder;
 pub use encoder::SnapshotEncoder;
+pub use excerpt_decoder::{ExcerptDecoder, time_and_timeline};
 pub use timeline::strip_timeline;
 
 /// Maximum length of a chunk: it has to fit into one write to the disk and one message to another server.

@@ -161,7 +161,8 @@ fn root_in(path: &str) -> Option<&str> {
 }
 
 /// Whether the znode at `path` belongs to the registry.
-pub(crate) fn is_registry(path: &str) -> bool {
+#[must_use]
+pub fn is_registry(path: &str) -> bool {
     path::is_at_or_below(path, reserved::TENANT_REGISTRY)
 }
 

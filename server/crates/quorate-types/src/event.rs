@@ -30,6 +30,8 @@ pub struct Change {
     /// Data before the change. `None` for null data and for a creation, and if the data is unknown, as for changes read
     /// from the log after a restart.
     pub previous_data: Option<Bytes>,
+    /// The ACL that guarded the previous data, if the txn has replaced it before this change. Otherwise the open ACL.
+    pub previous_acl: Acl,
     /// ACL of the znode; for a deletion, the ACL before it.
     pub acl: Acl,
     /// ACL of the znode's parent. Decides which clients may learn that a child was created or deleted. Not used for

@@ -134,6 +134,10 @@ pub struct HistoryPage {
     pub recursive: bool,
     /// The history has all changes after this txn.
     pub since: Zxid,
+    /// About the time of that txn; 0 if there is none.
+    pub since_time_ms: i64,
+    /// Whether the history ends there only because no more of it is in memory.
+    pub is_cut_short: bool,
     /// Where the next page begins; `None` for the last one.
     pub next_before: Option<(Zxid, u32)>,
 }
@@ -149,6 +153,8 @@ pub struct ListedChange {
     pub author: Option<Author>,
     /// `None` if the server has read the change from its log.
     pub kind: Option<NodeKind>,
+    /// Whether the txn has also changed znodes that are not at or below the listed path.
+    pub reaches_outside: bool,
 }
 
 /// A session, as ZooKeeper's commands show it.
@@ -221,6 +227,8 @@ pub struct Status {
     pub snapshot: Zxid,
     /// Oldest zxid from which a watch can resume.
     pub history: Zxid,
+    /// The time of the oldest state that can be read from memory; 0 for the empty state.
+    pub history_time_ms: i64,
     pub disk_full: bool,
     /// How long the disk took to make the last records durable, or has taken for the present ones if that is longer.
     pub sync_ms: u64,

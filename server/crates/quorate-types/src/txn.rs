@@ -271,6 +271,12 @@ impl Txn {
         matches!(self.body, TxnBody::Restore(Restore::Finish { .. }))
     }
 
+    /// Whether the txn is the last one of a restore, of the whole state or of a tenant.
+    #[must_use]
+    pub fn completes_restore(&self) -> bool {
+        self.replaces_state() || matches!(&self.body, TxnBody::RestoreTenant(part) if part.is_last())
+    }
+
     /// The changes for watch events, without what they have overwritten. `None` if the txn replaces the whole state,
     /// does not list all deleted ephemerals (see [`TxnBody::CloseSession`]), or is ZooKeeper's, which lists no stats.
     #[must_use]
@@ -303,6 +309,7 @@ impl Txn {
                         stat: node.stat,
                         data: None,
                         previous_data: None,
+                        previous_acl: Acl::OPEN,
                         acl: node.acl.clone(),
                         parent_acl: node.parent_acl.clone(),
                         before_image: None,
@@ -327,7 +334,19 @@ impl TxnOp {
             TxnOp::SetAcl { .. } | TxnOp::Check => return None,
         };
         let (path, acl, parent_acl) = (path.clone(), acl.clone(), parent_acl.clone());
-        Some(Change { kind, zxid, index, path, stat, data, previous_data: None, acl, parent_acl, before_image: None })
+        Some(Change {
+            kind,
+            zxid,
+            index,
+            path,
+            stat,
+            data,
+            previous_data: None,
+            previous_acl: Acl::OPEN,
+            acl,
+            parent_acl,
+            before_image: None,
+        })
     }
 
     /// Length of the operation in an encoded txn.

@@ -31,6 +31,9 @@ impl Epoch {
 pub struct Zxid(pub u64);
 
 impl Zxid {
+    /// The first record of every ensemble.
+    pub const FIRST: Zxid = Zxid(1 << 32);
+
     pub const ZERO: Zxid = Zxid(0);
 
     #[must_use]

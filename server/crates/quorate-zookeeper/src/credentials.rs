@@ -177,6 +177,7 @@ impl Credentials {
         verified.identities.iter().try_for_each(|identity| identity::add(caller, identity.clone()))?;
         caller.tenant = caller.tenant.take().or_else(|| tenant.cloned());
         self.tokens.push(token);
+        self.put_writers_first(caller);
         self.apply_new_proof(caller);
         self.schedule_check();
         Ok(())
@@ -198,6 +199,22 @@ impl Credentials {
         caller.tenant = caller.tenant.take().or_else(|| tenant.cloned());
         self.apply_new_proof(caller);
         Ok(())
+    }
+
+    /// The history and the audit log name a caller by its first token, which must not be a shared one for reading.
+    fn put_writers_first(&self, caller: &mut Caller) {
+        let may_write = |token: &&HeldToken| {
+            let rights = &token.verified.rights;
+            rights.scopes().contains(Scopes::SUPER)
+                || rights.scopes().contains(Scopes::ZNODE_WRITE) && rights.tenants.first() == caller.tenant.as_ref()
+        };
+        let (writers, readers): (Vec<&HeldToken>, Vec<&HeldToken>) = self.tokens.iter().partition(may_write);
+        if !writers.is_empty() {
+            let is_in = |tokens: &[&HeldToken], identity: &Identity| {
+                tokens.iter().any(|token| token.verified.identities.contains(identity))
+            };
+            caller.identities.sort_by_key(|identity| is_in(&readers, identity) && !is_in(&writers, identity));
+        }
     }
 
     fn apply_new_proof(&self, caller: &mut Caller) {

@@ -115,6 +115,7 @@ fn rows(path: &str) -> Vec<Row> {
         ("ZnodeService/Search", ZNODE_READ, search.encode_to_vec()),
         ("ZnodeService/GetSize", ZNODE_READ, znode.clone()),
         ("ZnodeService/ListChanges", ZNODE_READ, znode.clone()),
+        ("ZnodeService/StreamChanges", ZNODE_READ, znode.clone()),
         ("ZnodeService/GetAcl", ZNODE_READ, znode.clone()),
         ("ZnodeService/SetAcl", ZNODE_WRITE, acl.encode_to_vec()),
         ("ZnodeService/Multi", ZNODE_WRITE, vec![]),

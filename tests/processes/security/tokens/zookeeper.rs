@@ -8,11 +8,13 @@ use std::net::SocketAddr;
 use quorate_jute::request::{AUTH_XID, SetWatches};
 use quorate_jute::{Create, OpCode, Reader, ReplyHeader, Request, Text};
 use quorate_tests::harness::zookeeper::{Connection, DIGEST_CREDENTIALS, OPEN_ACL, create_flags};
+use quorate_tests::harness::{Server, ServerOptions, wait};
 
 use super::access::{Access, Answer, CLUSTER_READ, Callers, Outcome, ZNODE_READ, ZNODE_WRITE};
 use super::issuer::Issuer;
 use super::request_metrics;
 use super::tenant_access::{CallerTenant, SHOP, TenantCallers};
+use crate::security::auth_files::AuthFiles;
 use crate::zookeeper::four_letter_words::send_word;
 
 /// Xid of the requests, except for authentications.
@@ -127,6 +129,30 @@ async fn call_as(address: SocketAddr, token: Option<String>, request: &Request<'
         }
     };
     (outcome, String::new())
+}
+
+#[tokio::test]
+async fn writer_is_not_named_by_a_shared_token_for_reading() {
+    let files = AuthFiles::create();
+    let mut arguments = files.server_arguments();
+    arguments.push("--record-authors".to_owned());
+    let server = Server::start_with(ServerOptions { arguments, ..ServerOptions::default() });
+    let shared = files.mint("--subject dashboard --scope znode:read");
+    let address: SocketAddr = server.address("zookeeper").parse().unwrap();
+    let (mut client, _) = Connection::connect(address, &Connection::new_session(300_000)).await.unwrap();
+    for token in [&shared, &files.mint("--subject bob")] {
+        assert_eq!(authenticate(&mut client, token).await, Some(0));
+    }
+    assert_eq!(call(&mut client, XID, &row(OpCode::Create, "/a").1).await, Some(0));
+
+    let history = server.rest().with_token(&shared).get("/v1/history/a").await.unwrap().json();
+    assert_eq!(history["changes"][0]["author"]["identity"], "jwt:local/bob");
+    let audit_log = server.data_dir().with_file_name("audit");
+    let find_line = async || {
+        fs::read_to_string(&audit_log).unwrap().lines().find(|line| line.contains("\"/a\"")).map(str::to_owned)
+    };
+    let line = wait::until("the line in the audit log", find_line).await;
+    assert!(line.contains("jwt:local/bob"), "{line}");
 }
 
 #[tokio::test]

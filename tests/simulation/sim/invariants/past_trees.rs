@@ -1,9 +1,12 @@
-//! PastTree: a server rolls its tree back to exactly the state that the committed txns had led to, or refuses.
+//! PastTree: a server rolls its tree back, or replays its log, to exactly the state that the committed txns had led to,
+//! or refuses.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_replica::{ClientInput, Control, Delivery, Input, Order, Replica};
+use quorate_replica::{ClientInput, Control, Delivery, Input, Order, Question, Replica};
+use quorate_runtime::durable::LogReader;
+use quorate_storage::SimDisk;
 use quorate_tree::{Tree, WalkItem};
 use quorate_types::{
     Caller, Code, Consistency, LocalOp, Now, OutboxId, Path, PointInTime, Request, StreamTree, Tag, TreeNode, Zxid,
@@ -45,12 +48,39 @@ impl PastTrees {
         }
         equal
     }
+
+    /// Returns how many of the states the server's files have. Those may be damaged, and reads may fail.
+    pub(crate) fn check_on_disk(&self, reader: &LogReader<SimDisk>, present: Zxid) -> usize {
+        let mut equal = 0;
+        for (zxid, expected) in self.0.range(..=present) {
+            let question = Question::Tree(whole_tree_at(*zxid));
+            let replay = match reader.replay(&question, &Arc::new(Caller::server()), present, |_| Ok(())) {
+                Err(error) if matches!(error.code(), Code::Compacted | Code::Unavailable) => continue,
+                replay => replay.unwrap(),
+            };
+            let mut znodes = Vec::new();
+            replay.answer(|delivery| {
+                match delivery {
+                    Delivery::Tree { nodes, .. } => znodes.extend(nodes),
+                    Delivery::Reply { response: Ok(_), .. } => {}
+                    other => panic!("PastTree: {other:?}"),
+                }
+                true
+            });
+            assert_eq!(&znodes, expected, "PastTree: the state at {zxid:?} in the log");
+            equal += 1;
+        }
+        equal
+    }
+}
+
+fn whole_tree_at(zxid: Zxid) -> StreamTree {
+    let at = Some(PointInTime::Zxid(zxid));
+    StreamTree { path: Path::root(), with_data: true, depth_max: u32::MAX, search: None, at }
 }
 
 fn read(replica: &mut Replica, zxid: Zxid, now: Now) -> Result<Vec<TreeNode>, Code> {
-    let at = Some(PointInTime::Zxid(zxid));
-    let op =
-        LocalOp::StreamTree(StreamTree { path: Path::root(), with_data: true, depth_max: u32::MAX, search: None, at });
+    let op = LocalOp::StreamTree(whole_tree_at(zxid));
     let request = Request { consistency: Consistency::Local, ..Request::new(op, Arc::new(Caller::server())) };
     replica.step(Input::Client(ClientInput::Request { outbox: OUTBOX, tag: Tag(1), request }), now);
     let mut znodes = Vec::new();

@@ -61,10 +61,11 @@ public final class Program {
     znodes.headZnode("app/text", null, null, null, null, null, null);
     equal(znodes.getStat("app", null, null, null, null, null).getStat().getNumChildren(), 2L);
     equal(znodes.listChildren("app", null, null, "stat,data", null, null, null, null).getChildren().size(), 2);
-    equal(znodes.getTree("app", null, null, "data,acl", null, null, null, null, null, null).getZnodes().size(), 3);
+    var tree = znodes.getTree("app", null, null, "data,acl", null, null, null, null, null, null, null);
+    equal(tree.getZnodes().size(), 3);
     equal(znodes.search("blue", "app", null, null, null, null, null, null, null).getZnodes().size(), 1);
     equal(znodes.getSize("app/text", null, null, null, null, null).getZnodes(), 1L);
-    equal(znodes.listChanges("app/text", null, null, null, null, null, null, null).getChanges().size(), 2);
+    equal(znodes.listChanges("app/text", null, null, null, null, null, null, null, null, null).getChanges().size(), 2);
     var acl = List.of(new AclEntry().scheme("world").id("anyone").perms("r"));
     znodes.putAcl("app/bytes", new AclSpec().acl(acl), null, null, null, null, null, null, null, null);
     equal(znodes.getAcl("app/bytes", null, null, null, null, null).getAcl(), acl);

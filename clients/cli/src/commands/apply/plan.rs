@@ -144,8 +144,14 @@ pub(super) fn check_place(new: &ImportedZnode, present: &Present) -> Result<(), 
             Err(Failure::Other(format!("{path} would not last, because {}: {advice}", kept.as_str())))
         }
         None
-        | Some(Kept::Container | Kept::Protected | Kept::Reserved | Kept::Excluded | Kept::Parent | Kept::Unknown) => {
-            Ok(())
-        }
+        | Some(
+            Kept::Container
+            | Kept::Protected
+            | Kept::Reserved
+            | Kept::Excluded
+            | Kept::Parent
+            | Kept::Unknown
+            | Kept::Later,
+        ) => Ok(()),
     }
 }

@@ -24,6 +24,8 @@ pub(crate) enum Kept {
     Parent,
     /// For `undo`: the earlier state lacks this old znode, usually because the caller could not read it.
     Unknown,
+    /// For `undo`: the znode is not from the chosen txns, and is below one that is.
+    Later,
 }
 
 impl Kept {
@@ -37,6 +39,7 @@ impl Kept {
             Kept::Reserved => "it belongs to the servers",
             Kept::Excluded => "it is excluded",
             Kept::Parent => "a znode below it stays",
+            Kept::Later => "another transaction has created it",
             Kept::Unknown => "its earlier state is unknown",
         }
     }
@@ -83,6 +86,11 @@ impl Present {
     /// The ACLs at and above a path, the nearest first.
     pub(crate) fn acls_at<'a>(&'a self, path: &'a str) -> impl Iterator<Item = &'a Acl> {
         lineage_of(path).filter_map(|path| self.above.get(path).or_else(|| self.znodes.get(path)?.acl.as_ref()))
+    }
+
+    /// `None` if there is no such znode, or the caller may not read it.
+    pub(crate) fn acl(&self, path: &str) -> Option<&Acl> {
+        self.above.get(path).filter(|acl| !acl.0.is_empty()).or_else(|| self.znodes.get(path)?.acl.as_ref())
     }
 
     /// The ACL of a new znode, if it is in a protected subtree.

@@ -1,10 +1,13 @@
 //! `Earlier`: a subtree as it was, and which of its znodes an undo puts back.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use futures_util::TryStreamExt as _;
-use quorate_client::{Acl, Client, CreateMode, Error, PointInTime, Reason, TreeNode};
+use quorate_client::{Acl, Client, CreateMode, Error, EventKind, PointInTime, Reason, TreeNode};
 
+use super::changes::Changes;
+use super::selection::Selection;
+use super::{conflicts, lost_access, past_znodes};
 use crate::acl_rewrite::print_list;
 use crate::commands::apply::present::Present;
 use crate::commands::export_acls::OpenAcls;
@@ -15,7 +18,9 @@ use crate::exposure::{lineages_of, parent_of};
 use crate::hidden_znodes::HiddenZnodes;
 use crate::report::print_message;
 use crate::state::State;
+use crate::text::count_of;
 
+#[derive(Default)]
 pub(super) struct Earlier {
     /// The last txn in the state. A znode with a greater czxid was created since.
     pub(super) zxid: u64,
@@ -26,14 +31,23 @@ pub(super) struct Earlier {
     transient: BTreeSet<String>,
     /// Describes the znodes that the caller may not read.
     hidden: Option<String>,
+    /// The znodes that come back with a stricter ACL than they had.
+    narrowed: BTreeSet<String>,
+    /// What has happened since.
+    pub(super) changes: Changes,
+    /// Whether only the paths that the chosen txns have changed go back. `znodes` then has only those and their missing
+    /// ancestors, each as it was before its first such change.
+    pub(super) is_partial: bool,
 }
 
 impl Earlier {
+    /// Reads a whole state.
     pub(super) async fn read(
         state: State<'_>,
         client: &Client,
         top: &str,
         present: &Present,
+        selection: &Selection,
     ) -> Result<Earlier, Failure> {
         let (zxid, subtree) = match state.subtree(client, top).await {
             Ok(subtree) => (subtree.zxid, subtree.znodes.try_collect().await?),
@@ -42,25 +56,82 @@ impl Earlier {
             }
             Err(error) => return Err(error.into()),
         };
+        let changes = match Changes::read(client, top, PointInTime::Zxid(zxid), present, selection).await {
+            // A backup has to work whatever has become of the servers' logs.
+            Err(_) if matches!(state, State::Offline(_)) => Changes::default(),
+            changes => changes?,
+        };
         let hidden = describe_hidden(&subtree, present);
+        let subtree = subtree.into_iter().filter(|znode| !selection.excludes(&znode.path)).collect();
         let (wanted, transient) = select(subtree, present);
+        let earlier = Earlier { zxid, transient, hidden, changes, ..Earlier::default() };
+        earlier.with_znodes(wanted, &BTreeMap::new(), state, client, top, present).await
+    }
+
+    /// Reads the znodes that the chosen txns after `since` have changed.
+    pub(super) async fn read_chosen(
+        since: PointInTime,
+        client: &Client,
+        top: &str,
+        present: &Present,
+        selection: &Selection,
+    ) -> Result<Earlier, Failure> {
+        let changes = Changes::read(client, top, since, present, selection).await?;
+        let zxid = changes.first_chosen(top, selection)? - 1;
+        let firsts = changes.paths.iter().filter_map(|(path, at_path)| Some((path.as_str(), at_path.first?)));
+        let existing: BTreeMap<&str, _> = firsts.filter(|(_, first)| first.kind != EventKind::Created).collect();
+        let found = past_znodes::before(client, top, existing.clone()).await?;
+        conflicts::check(&changes, &found, present)?;
+
+        let unreadable = existing.keys().filter(|path| !found.contains_key(**path)).count() as u64;
+        let hidden = (unreadable > 0).then(|| format!("{} that you may not read", count_of(unreadable, "znode")));
+        let is_wanted = |znode: &&TreeNode| existing.contains_key(&*znode.path) || !present.has_root(&znode.path);
+        let mut wanted: Vec<TreeNode> = found.values().filter(is_wanted).cloned().collect();
+        wanted.sort_by(|a, b| a.path.split('/').cmp(b.path.split('/')));
+        let earlier = Earlier { zxid, hidden, changes, is_partial: true, ..Earlier::default() };
+        earlier.with_znodes(wanted, &found, State::Past(PointInTime::Zxid(zxid)), client, top, present).await
+    }
+
+    /// Adds the `wanted` znodes of the `state`, and their missing ancestors. `others` has further znodes of that state.
+    async fn with_znodes(
+        mut self,
+        wanted: Vec<TreeNode>,
+        others: &BTreeMap<String, TreeNode>,
+        state: State<'_>,
+        client: &Client,
+        top: &str,
+        present: &Present,
+    ) -> Result<Earlier, Failure> {
         let mut znodes = if wanted.is_empty() { Vec::new() } else { missing_ancestors(state, client, present).await? };
         znodes.extend(wanted);
+        self.narrowed = lost_access::take_away(&mut znodes, others, &self.changes, state, client, top, present).await?;
 
         let highest = znodes.first().map_or(top, |znode| &znode.path);
         // These znodes return to their own place, so in doubt it does no harm to spell out the open ACL.
         let may_protect = |acl: &Option<Acl>| acl.as_ref().is_none_or(Acl::is_for_subtree);
-        let mut open_acls = OpenAcls::new(state.acls_above(client, highest).await?.iter().any(may_protect));
+        let was_protected = state.acls_above(client, highest).await?.iter().any(may_protect)
+            || others.values().any(|znode| may_protect(&znode.acl));
+        let mut open_acls = OpenAcls::new(was_protected);
         for znode in &mut znodes {
             open_acls.omit_default(znode);
         }
-        let mut znodes: Vec<ImportedZnode> = znodes.into_iter().map(ImportedZnode::from).collect();
-        counters::prepare(client, &mut znodes).await?;
-        Ok(Earlier { zxid, znodes, transient, hidden })
+        self.znodes = znodes.into_iter().map(ImportedZnode::from).collect();
+        counters::prepare(client, &mut self.znodes).await?;
+        Ok(self)
+    }
+
+    /// Whether an undo deletes this present znode, unless the earlier state has its path.
+    pub(super) fn is_new(&self, znode: &TreeNode) -> bool {
+        let first = || self.changes.paths.get(&znode.path)?.first;
+        match self.is_partial {
+            true => first().is_some_and(|first| first.kind == EventKind::Created),
+            false => znode.stat.czxid > self.zxid,
+        }
     }
 
     pub(super) fn warn_of_omissions(&self) {
         print_list("these do not come back, because they belonged to sessions or were to expire", &self.transient);
+        print_list("these come back without the access that was taken away since", &self.narrowed);
         if let Some(hidden) = &self.hidden {
             print_message(format_args!("warning: not put back, and neither are the descendants: {hidden}"));
         }
@@ -71,9 +142,9 @@ impl Earlier {
 /// but the one just before the creation of the present top is as good.
 fn zxid_without_top(state: State<'_>, top: &str, present: &Present) -> u64 {
     match state {
-        State::Past(PointInTime::Zxid(zxid)) => zxid,
+        State::Past(PointInTime::Zxid(zxid)) | State::Recent(PointInTime::Zxid(zxid)) => zxid,
         State::Offline(state) => state.zxid,
-        State::Past(PointInTime::TimeMs(_)) | State::Present => {
+        State::Past(_) | State::Recent(_) | State::Present => {
             present.znodes.get(top).map_or(present.zxid, |top| top.stat.czxid.saturating_sub(1))
         }
     }

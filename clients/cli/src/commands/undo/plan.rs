@@ -5,14 +5,15 @@ use std::collections::{BTreeMap, HashSet};
 use quorate_client::{CreateMode, TreeNode};
 
 use super::earlier::{Earlier, is_lasting};
+use super::selection::Selection;
 use crate::commands::apply::plan::{Change, Plan};
 use crate::commands::apply::present::{Kept, Present};
 use crate::commands::export_document::ImportedZnode;
 use crate::exposure::{lineage_of, parent_of};
 
-pub(super) fn back_to<'a>(earlier: &'a Earlier, present: &'a Present) -> Plan<'a> {
+pub(super) fn back_to<'a>(earlier: &'a Earlier, present: &'a Present, selection: &Selection) -> Plan<'a> {
     let wanted: HashSet<&str> = earlier.znodes.iter().map(|znode| znode.path.as_str()).collect();
-    let untouchable = untouchable_subtrees(earlier, present, &wanted);
+    let untouchable = untouchable_subtrees(earlier, present, &wanted, selection);
     let mut plan = Plan::default();
     for znode in &earlier.znodes {
         match untouchable.top_above(&znode.path) {
@@ -22,8 +23,8 @@ pub(super) fn back_to<'a>(earlier: &'a Earlier, present: &'a Present) -> Plan<'a
             None => put_back(znode, present.znodes.get(&znode.path), &mut plan),
         }
     }
-    plan.kept.extend(untouchable.0.iter().filter(|(_, reason)| **reason == Kept::Unknown));
-    delete_new(earlier.zxid, present, &wanted, &untouchable, &mut plan);
+    plan.kept.extend(untouchable.0.iter().filter(|(_, reason)| matches!(reason, Kept::Unknown | Kept::Excluded)));
+    delete_new(earlier, present, &wanted, &untouchable, &mut plan);
     plan
 }
 
@@ -37,16 +38,24 @@ impl<'a> Untouchable<'a> {
     }
 }
 
-fn untouchable_subtrees<'a>(earlier: &Earlier, present: &'a Present, wanted: &HashSet<&str>) -> Untouchable<'a> {
+fn untouchable_subtrees<'a>(
+    earlier: &Earlier,
+    present: &'a Present,
+    wanted: &HashSet<&str>,
+    selection: &Selection,
+) -> Untouchable<'a> {
     let mut tops = Untouchable(BTreeMap::new());
     for (path, reason) in &present.foreign {
         if matches!(reason, Kept::Ephemeral | Kept::Unreadable | Kept::Reserved) {
             tops.0.insert(path, *reason);
         }
     }
+    for (path, _) in selection.exclude.iter().filter_map(|path| present.znodes.get_key_value(path)) {
+        tops.0.insert(path, Kept::Excluded);
+    }
     for (path, znode) in &present.znodes {
         // The znode existed in the earlier state, so that state lacks it only because the caller could not read it.
-        let was_hidden = znode.stat.czxid <= earlier.zxid && !wanted.contains(path.as_str());
+        let was_hidden = !earlier.is_partial && !earlier.is_new(znode) && !wanted.contains(path.as_str());
         if was_hidden && tops.top_above(path).is_none() {
             tops.0.insert(path, Kept::Unknown);
         }
@@ -71,9 +80,9 @@ fn put_back<'a>(earlier: &'a ImportedZnode, present: Option<&'a TreeNode>, plan:
     }
 }
 
-/// Deletes the persistent znodes that were created after `zxid`, and the new containers that this leaves empty.
+/// Deletes the persistent znodes that were created since, and the new containers that this leaves empty.
 fn delete_new<'a>(
-    zxid: u64,
+    earlier: &Earlier,
     present: &'a Present,
     wanted: &HashSet<&str>,
     untouchable: &Untouchable<'a>,
@@ -87,11 +96,18 @@ fn delete_new<'a>(
     let mut emptied = HashSet::new();
     // In this order, children come before their parents.
     for (path, znode) in present.znodes.iter().rev() {
-        let is_new = znode.stat.czxid > zxid && !wanted.contains(path.as_str());
-        if !is_new || untouchable.top_above(path).is_some() {
+        let Some(parent) = parent_of(path) else { continue };
+        if wanted.contains(path.as_str()) || untouchable.top_above(path).is_some() {
+            staying.entry(parent).or_insert((path, Kept::Later));
             continue;
         }
-        let Some(parent) = parent_of(path) else { continue };
+        // The history does not tell who has emptied a container, so one of a chosen txn goes with its last child.
+        let is_new_container = znode.mode == CreateMode::Container && znode.stat.czxid > earlier.zxid;
+        let goes_with_children = is_new_container && emptied.contains(path.as_str());
+        if !earlier.is_new(znode) && !goes_with_children {
+            staying.insert(parent, (path, Kept::Later));
+            continue;
+        }
         let is_deletable = match znode.mode {
             CreateMode::Container => emptied.contains(path.as_str()),
             mode => mode == CreateMode::Persistent,

@@ -1,173 +1,158 @@
-//! `Transactions`: the txns that an undo reverts, as far as the history of the server lists them.
+//! `Transactions`: the txns that an undo takes back, for its preview.
 
-use std::ops::ControlFlow;
+use std::collections::BTreeMap;
 
-use quorate_client::{Author, Client, Error, EventKind, History, Reason, ZnodeKind};
+use quorate_client::{Author, EventKind, History};
 use quorate_json::{AuthorDocument, Timestamp};
 use serde_json::{Value, json};
 
-use crate::commands::apply::present::Present;
 use crate::commands::history::{note_missing_authors, txn_fields};
 use crate::document::hex;
-use crate::exit::Failure;
 use crate::report::print_message;
-use crate::text::escape_line;
+use crate::text::{count_of, escape_line};
 
 /// A preview names this many txns, the newest ones.
 const LISTED_MAX: usize = 10;
-
-/// The largest page of the history.
-const PAGE_CHANGES: u32 = 1_000;
 
 #[derive(Default)]
 pub(super) struct Transactions {
     /// Newest first.
     listed: Vec<Transaction>,
-    /// Whether older txns may be reverted, too.
-    may_have_more: bool,
-    /// Whether the last change before the listed txns is a deletion.
-    follows_deletion: bool,
+    /// All txns, by the text for their author.
+    by_author: BTreeMap<String, AuthorSum>,
+    /// The zxids of all txns, newest first.
+    pub(super) zxids: Vec<u64>,
+    /// Those that have also changed znodes outside of the subtree, newest first.
+    reaching_outside: Vec<u64>,
 }
 
-/// A txn, with the numbers of the persistent znodes in the subtree that it has changed.
 struct Transaction {
     zxid: u64,
     time_ms: Option<i64>,
     author: Option<Author>,
+    counts: Counts,
+}
+
+struct AuthorSum {
+    author: Option<Author>,
+    transactions: u64,
+    counts: Counts,
+}
+
+/// The numbers of changes of persistent znodes in the subtree.
+#[derive(Clone, Copy, Default)]
+struct Counts {
     created: u64,
     changed: u64,
     deleted: u64,
 }
 
-/// Returns the zxid of the last txn that has changed a persistent znode of the subtree.
-pub(super) async fn last_zxid(client: &Client, top: &str, present: &Present) -> Result<u64, Failure> {
-    let visit = |page: &History, at: usize| match is_undoable(page, at, present) {
-        true => ControlFlow::Break(page.changes[at].zxid),
-        false => ControlFlow::Continue(()),
-    };
-    match visit_changes(client, top, present, visit).await? {
-        ControlFlow::Break(zxid) => Ok(zxid),
-        ControlFlow::Continue(0) => Err(Failure::Other(format!(
-            "nothing to undo: no persistent znode that you may read has ever changed at or below {}",
-            escape_line(top)
-        ))),
-        ControlFlow::Continue(since) => Err(Failure::Other(format!(
-            "the server's history begins after zxid {}, and has no change of a persistent znode at or below {} that \
-             you may read; for an earlier change, an operator can add --log or --backup",
-            hex(since),
-            escape_line(top)
-        ))),
+impl Counts {
+    fn add(&mut self, kind: EventKind) {
+        match kind {
+            EventKind::Created => self.created += 1,
+            EventKind::Changed | EventKind::Unknown => self.changed += 1,
+            EventKind::Deleted => self.deleted += 1,
+        }
+    }
+
+    fn describe(self) -> String {
+        let counts = [(self.created, "created"), (self.changed, "changed"), (self.deleted, "deleted")];
+        let counts = counts.iter().filter(|(count, _)| *count > 0).map(|(count, kind)| format!("{count} {kind}"));
+        Vec::from_iter(counts).join(", ")
     }
 }
 
 impl Transactions {
-    pub(super) async fn after(zxid: u64, client: &Client, top: &str, present: &Present) -> Result<Transactions, Error> {
-        let mut transactions = Transactions::default();
-        let visit = |page: &History, at: usize| {
-            if page.changes[at].zxid <= zxid {
-                transactions.follows_deletion =
-                    page.changes[at].kind == EventKind::Deleted && is_undoable(page, at, present);
-                return ControlFlow::Break(());
-            }
-            if is_undoable(page, at, present) { transactions.add(page, at) } else { ControlFlow::Continue(()) }
-        };
-        match visit_changes(client, top, present, visit).await {
-            Ok(ControlFlow::Break(())) => {}
-            Ok(ControlFlow::Continue(since)) => transactions.may_have_more = since > zxid,
-            // An undo from a log or a backup also works with servers that list no changes of subtrees.
-            Err(error) if error.reason() == Reason::Unimplemented => transactions.may_have_more = true,
-            Err(error) => return Err(error),
-        }
-        Ok(transactions)
-    }
-
-    /// Counts the change at the position `at` of a page. Breaks if its txn is one too many.
-    fn add(&mut self, page: &History, at: usize) -> ControlFlow<()> {
+    /// Counts the change at the position `at` of a page. Takes the changes newest first.
+    pub(super) fn add(&mut self, page: &History, at: usize) {
         let change = &page.changes[at];
-        if self.listed.last().is_none_or(|last| last.zxid != change.zxid) {
-            if self.listed.len() == LISTED_MAX {
-                self.may_have_more = true;
-                return ControlFlow::Break(());
+        let author = page.authors.get(at).cloned().flatten();
+        let name = author.as_ref().map_or_else(|| "unknown".to_owned(), Author::to_string);
+        let new_sum = || AuthorSum { author: author.clone(), transactions: 0, counts: Counts::default() };
+        let sum = self.by_author.entry(name).or_insert_with(new_sum);
+        sum.counts.add(change.kind);
+        if self.zxids.last() != Some(&change.zxid) {
+            sum.transactions += 1;
+            self.zxids.push(change.zxid);
+            if page.reaches_outside.get(at) == Some(&true) {
+                self.reaching_outside.push(change.zxid);
             }
-            let time_ms = page.times_ms.get(at).copied();
-            let author = page.authors.get(at).cloned().flatten();
-            self.listed.push(Transaction { zxid: change.zxid, time_ms, author, created: 0, changed: 0, deleted: 0 });
+            if self.listed.len() < LISTED_MAX {
+                let time_ms = page.times_ms.get(at).copied();
+                self.listed.push(Transaction { zxid: change.zxid, time_ms, author, counts: Counts::default() });
+            }
         }
-        let txn = self.listed.last_mut().expect("the txn of the change is listed");
-        match change.kind {
-            EventKind::Created => txn.created += 1,
-            EventKind::Changed | EventKind::Unknown => txn.changed += 1,
-            EventKind::Deleted => txn.deleted += 1,
+        if let Some(txn) = self.listed.last_mut().filter(|txn| txn.zxid == change.zxid) {
+            txn.counts.add(change.kind);
         }
-        ControlFlow::Continue(())
     }
 
-    pub(super) fn print(&self) {
+    /// `is_complete` tells whether the history has had all txns.
+    pub(super) fn print(&self, top: &str, is_complete: bool) {
         if self.listed.is_empty() {
             return;
         }
         print_message("to undo:");
         for txn in &self.listed {
-            let counts = [(txn.created, "created"), (txn.changed, "changed"), (txn.deleted, "deleted")];
-            let counts = counts.iter().filter(|(count, _)| *count > 0).map(|(count, kind)| format!("{count} {kind}"));
             let fields = txn_fields(txn.zxid, txn.time_ms, txn.author.as_ref());
-            print_message(format_args!("  {fields}: {}", Vec::from_iter(counts).join(", ")));
+            print_message(format_args!("  {fields}: {}", txn.counts.describe()));
         }
-        if self.may_have_more {
+        if self.zxids.len() > LISTED_MAX {
+            print_message(format_args!(
+                "  and {}",
+                count_of((self.zxids.len() - LISTED_MAX) as u64, "earlier transaction")
+            ));
+        }
+        if !is_complete {
             print_message("  and any earlier transactions since that state");
         }
-        // A large `deleteall` takes several txns.
-        if self.follows_deletion && self.listed.last().is_some_and(|oldest| oldest.deleted > 0) {
-            print_message("an earlier transaction has deleted znodes here, too: to undo it, pass its zxid to --before");
+        if self.zxids.len() > 1 {
+            print_message("by author:");
+            for (name, sum) in &self.by_author {
+                let transactions = count_of(sum.transactions, "transaction");
+                print_message(format_args!("  {name}: {} in {transactions}", sum.counts.describe()));
+            }
         }
-        if self.listed.iter().any(|txn| txn.author.is_none()) {
+        if let Some(first) = self.reaching_outside.last() {
+            let others = match self.reaching_outside.len() - 1 {
+                0 => String::new(),
+                count => format!(" and {}", count_of(count as u64, "later one")),
+            };
+            print_message(format_args!(
+                "warning: transaction {}{others} also changed znodes outside of {}, which stay as they are",
+                hex(*first),
+                escape_line(top)
+            ));
+        }
+        if self.by_author.values().any(|sum| sum.author.is_none()) {
             note_missing_authors();
         }
     }
 
-    pub(super) fn to_document(&self) -> Value {
-        Value::from_iter(self.listed.iter().map(|txn| {
+    /// Adds the fields about the txns to the JSON of a plan.
+    pub(super) fn add_to(&self, document: &mut Value) {
+        document["transactions"] = Value::from_iter(self.listed.iter().map(|txn| {
+            let Counts { created, changed, deleted } = txn.counts;
             json!({
                 "zxid": hex(txn.zxid),
                 "time": txn.time_ms.map(Timestamp),
                 "author": txn.author.as_ref().map(AuthorDocument::from),
-                "created": txn.created,
-                "changed": txn.changed,
-                "deleted": txn.deleted,
+                "created": created,
+                "changed": changed,
+                "deleted": deleted,
             })
-        }))
-    }
-}
-
-/// Visits the changes that have led to the `present` subtree, newest first, each as a position in its page. Unless
-/// `visit` breaks, returns the zxid after which the history begins.
-async fn visit_changes<T>(
-    client: &Client,
-    top: &str,
-    present: &Present,
-    mut visit: impl FnMut(&History, usize) -> ControlFlow<T>,
-) -> Result<ControlFlow<T, u64>, Error> {
-    let mut request = client.history(top).before(present.zxid + 1);
-    loop {
-        let page = request.recursive(true).limit(PAGE_CHANGES).await?;
-        if let ControlFlow::Break(found) = (0..page.changes.len()).try_for_each(|at| visit(&page, at)) {
-            return Ok(ControlFlow::Break(found));
-        }
-        let Some(zxid) = page.next_before else { return Ok(ControlFlow::Continue(page.since)) };
-        request = client.history(top).before(zxid).before_index(page.next_before_index);
-    }
-}
-
-/// Whether the change at the position `at` of a page has altered a persistent znode of the users.
-fn is_undoable(page: &History, at: usize, present: &Present) -> bool {
-    let change = &page.changes[at];
-    if present.is_reserved(&change.path) {
-        return false;
-    }
-    match page.kinds.get(at).copied().flatten() {
-        Some(ZnodeKind::Persistent) => change.kind != EventKind::Changed || change.data != change.previous_data,
-        Some(_) => false,
-        // The server knows too little about such a change to undo it, and will say so.
-        None => !change.stat.is_ephemeral(),
+        }));
+        document["authors"] = Value::from_iter(self.by_author.values().map(|sum| {
+            let Counts { created, changed, deleted } = sum.counts;
+            json!({
+                "author": sum.author.as_ref().map(AuthorDocument::from),
+                "transactions": sum.transactions,
+                "created": created,
+                "changed": changed,
+                "deleted": deleted,
+            })
+        }));
+        document["reaches_outside"] = (!self.reaching_outside.is_empty()).into();
     }
 }

@@ -1,12 +1,30 @@
-//! Converts what the history knows about a change besides its event.
+//! Converts a page of the history.
 
 use bytes::Bytes;
 use quorate_proto::v1;
-use quorate_types::{Author, ListedChange};
+use quorate_types::{Author, HistoryPage, ListedChange};
 
-use super::wire_mode;
+use super::{watch, wire_mode};
 
-pub(super) fn author(change: &ListedChange) -> v1::Author {
+/// Returns the page without a header. Its paths are already those of the caller's tenant.
+pub(crate) fn page(page: &HistoryPage) -> v1::ListChangesResponse {
+    v1::ListChangesResponse {
+        header: None,
+        changes: page.changes.iter().map(|change| watch::event(None, &change.event)).collect(),
+        since_zxid: page.since.0,
+        since_time_ms: Some(page.since_time_ms),
+        may_continue_on_disk: page.is_cut_short,
+        next_before_zxid: page.next_before.map(|(zxid, _)| zxid.0),
+        next_before_index: page.next_before.map_or(0, |(_, index)| index),
+        recursive: page.recursive,
+        times_ms: page.changes.iter().map(|change| change.time_ms).collect(),
+        reaches_outside: page.changes.iter().map(|change| change.reaches_outside).collect(),
+        authors: page.changes.iter().map(author).collect(),
+        modes: page.changes.iter().map(|change| mode(change).into()).collect(),
+    }
+}
+
+fn author(change: &ListedChange) -> v1::Author {
     let Some(author) = &change.author else { return v1::Author::default() };
     let kind = match author {
         Author::Verified(_) => v1::AuthorKind::Verified,
@@ -18,7 +36,7 @@ pub(super) fn author(change: &ListedChange) -> v1::Author {
     v1::Author { kind: kind.into(), identity: author.identity().unwrap_or_default().to_owned() }
 }
 
-pub(super) fn mode(change: &ListedChange) -> v1::CreateMode {
+fn mode(change: &ListedChange) -> v1::CreateMode {
     let Some(kind) = change.kind else { return v1::CreateMode::Unspecified };
     let is_data = |data: &Option<Bytes>| data.as_ref().is_some_and(|data| !data.is_empty());
     let has_data = is_data(&change.event.data) || is_data(&change.event.previous_data);

@@ -50,7 +50,8 @@ pub(crate) fn sync(request: v1::SyncRequest) -> Result<ParsedRequest, Refusal> {
 
 pub(crate) fn stream_tree(request: v1::StreamTreeRequest) -> Result<ParsedRequest, Refusal> {
     // The replica always returns the ACLs. `TreeStream` omits them from the response unless `with_acl` is set.
-    let v1::StreamTreeRequest { path, with_data, with_acl: _, for_copy: _, depth_max, at, options } = request;
+    let v1::StreamTreeRequest { path, with_data, with_acl: _, for_copy: _, depth_max, at, from_disk: _, options } =
+        request;
     let at = at.map(|at| match at {
         v1::stream_tree_request::At::AtZxid(zxid) => PointInTime::Zxid(Zxid(zxid)),
         v1::stream_tree_request::At::AtTimeMs(time_ms) => PointInTime::TimeMs(time_ms),

@@ -6,7 +6,7 @@ use quorate_proto::v1;
 use quorate_types::{Child, Op, Reply, Response, SessionSecret, Update, WriteOp};
 
 use super::super::error::{self, Idempotency};
-use super::{history, watch, wire_acl, wire_stat};
+use super::{history, wire_acl, wire_stat};
 
 /// Properties of a request that the conversion of its reply depends on.
 #[derive(Clone, Debug, PartialEq)]
@@ -130,19 +130,7 @@ pub(crate) mod response {
 
     pub(crate) fn list_changes(reply: Reply, _: &ReplyContext, header: Header) -> Option<v1::ListChangesResponse> {
         let Reply::History(page) = reply else { return None };
-        // The paths of a reply are already those of the caller's tenant.
-        let changes = page.changes.iter().map(|change| watch::event(None, &change.event)).collect();
-        Some(v1::ListChangesResponse {
-            header,
-            changes,
-            since_zxid: page.since.0,
-            next_before_zxid: page.next_before.map(|(zxid, _)| zxid.0),
-            next_before_index: page.next_before.map_or(0, |(_, index)| index),
-            recursive: page.recursive,
-            times_ms: page.changes.iter().map(|change| change.time_ms).collect(),
-            authors: page.changes.iter().map(history::author).collect(),
-            modes: page.changes.iter().map(|change| history::mode(change).into()).collect(),
-        })
+        Some(v1::ListChangesResponse { header, ..history::page(&page) })
     }
 
     pub(crate) fn get_size(reply: Reply, _: &ReplyContext, header: Header) -> Option<v1::GetSizeResponse> {

@@ -79,6 +79,15 @@ impl<'a> ChangeRef<'a> {
         }
     }
 
+    /// See [`Change::previous_acl`].
+    #[inline]
+    pub(crate) fn previous_acl(self) -> &'a Acl {
+        match self.source {
+            Source::Applied(change) => &change.previous_acl,
+            Source::Packed(change) => change.previous_acl(),
+        }
+    }
+
     /// The event for a watch.
     #[inline]
     pub(crate) fn event(self, with_data: bool, with_previous_data: bool) -> Event {

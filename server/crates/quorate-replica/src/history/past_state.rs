@@ -1,5 +1,7 @@
 //! `PastState`: a state to which the history can roll back, and the oldest such state for a caller.
 
+use core::fmt;
+
 use quorate_tree::Tree;
 use quorate_types::{Caller, Txn, TxnBody, Zxid, path};
 
@@ -7,9 +9,16 @@ use super::ChangeHistory;
 
 /// The state after the txn with this zxid and time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct PastState {
-    pub(crate) zxid: Zxid,
-    pub(crate) time_ms: i64,
+pub struct PastState {
+    pub zxid: Zxid,
+    pub time_ms: i64,
+}
+
+impl fmt::Display for PastState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let time = jiff::Timestamp::from_millisecond(self.time_ms).unwrap_or_default();
+        write!(f, "zxid {} ({time:.3})", self.zxid)
+    }
 }
 
 impl ChangeHistory {
@@ -31,15 +40,26 @@ impl ChangeHistory {
         }
     }
 
+    /// The time of the last txn up to `zxid` that has changed a znode. If that is not known, the time of the next one.
+    pub(crate) fn time_at(&self, zxid: Zxid) -> i64 {
+        match (self.txns_through(zxid).next(), self.segments.front()) {
+            (Some(txn), _) => txn.time_ms,
+            (None, Some(oldest)) if zxid < self.oldest_state.zxid => oldest.first_time_ms(),
+            (None, _) => self.oldest_state.time_ms,
+        }
+    }
+
+    pub(crate) fn oldest_state(&self) -> PastState {
+        self.oldest_state
+    }
+
     /// The oldest state of the subtree at `top` that the caller can get.
     pub(crate) fn oldest_state_for(&self, top: &str, caller: &Caller, tree: &Tree) -> PastState {
         let mut oldest = self.oldest_state;
         let visible_since = tree.visible_since(top, caller);
         if visible_since > oldest.zxid {
-            // Only the time of that txn is missing. The txn has changed the record of a tenant, which is a znode, so
-            // it is among the stored ones.
-            let time_ms = self.txns_through(visible_since).next().map_or(oldest.time_ms, |txn| txn.time_ms);
-            oldest = PastState { zxid: visible_since, time_ms };
+            // That txn has changed the record of a tenant, which is a znode, so its time is known.
+            oldest = PastState { zxid: visible_since, time_ms: self.time_at(visible_since) };
         }
         for (tenant, restored) in &self.restored_tenants {
             let is_below_top = path::is_at_or_below(tenant.root(), top) && tree.is_visible(tenant.root(), caller);

@@ -33,17 +33,22 @@ impl ChangeHistory {
         }
         let TxnBody::Ops { ops, .. } = &txn.body else { return };
         for op in ops {
-            if let TxnOp::SetAcl { path, acl, .. } = op
-                && acl.protects_subtree()
-            {
-                self.protections.retain(|earlier| earlier.zxid > self.start && earlier.top != *path);
-                if self.protections.len() >= PROTECTIONS_MAX {
-                    self.merge_oldest_protections(tenant_of(path));
-                }
-                let time_ms = txn.time_ms;
-                self.protections.push_back(Protection { zxid, time_ms, top: path.clone(), acl: acl.clone() });
+            if let TxnOp::SetAcl { path, acl, .. } = op {
+                self.add_protection(zxid, txn.time_ms, path, acl);
             }
         }
+    }
+
+    /// Takes note of the new ACL of a znode, if it protects a subtree.
+    pub(crate) fn add_protection(&mut self, zxid: Zxid, time_ms: i64, top: &str, acl: &Acl) {
+        if !acl.protects_subtree() {
+            return;
+        }
+        self.protections.retain(|earlier| earlier.zxid > self.start && earlier.top != top);
+        if self.protections.len() >= PROTECTIONS_MAX {
+            self.merge_oldest_protections(tenant_of(top));
+        }
+        self.protections.push_back(Protection { zxid, time_ms, top: top.into(), acl: acl.clone() });
     }
 
     /// Replaces two protections by one that hides at least as much. Both are of one tenant, so that a tenant cannot hide

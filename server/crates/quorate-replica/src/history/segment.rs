@@ -50,6 +50,7 @@ mod flags {
     pub(super) const ACL: u8 = 16;
     pub(super) const PARENT_ACL: u8 = 32;
     pub(super) const BEFORE_IMAGE: u8 = 64;
+    pub(super) const PREVIOUS_ACL: u8 = 128;
 }
 
 /// Txns with their changes. Only the last segment of a history is incomplete.
@@ -166,7 +167,19 @@ impl Segment {
 
     /// Moves large data out of the change, and copies the rest.
     fn push_change(&mut self, change: &mut Change) {
-        let Change { kind, zxid, index: _, path, stat, data, previous_data, acl, parent_acl, before_image } = change;
+        let Change {
+            kind,
+            zxid,
+            index: _,
+            path,
+            stat,
+            data,
+            previous_data,
+            previous_acl,
+            acl,
+            parent_acl,
+            before_image,
+        } = change;
         let is_blob = |data: &Option<Bytes>| data.as_ref().is_some_and(|data| data.len() >= SHARED_VALUE_BYTES);
         let flag = |is_set: bool, flag: u8| if is_set { flag } else { 0 };
         self.bodies.push(
@@ -176,10 +189,12 @@ impl Segment {
                 | flag(is_blob(previous_data), flags::PREVIOUS_IS_BLOB)
                 | flag(!acl.is_open(), flags::ACL)
                 | flag(!parent_acl.is_open(), flags::PARENT_ACL)
+                | flag(!previous_acl.is_open(), flags::PREVIOUS_ACL)
                 | flag(before_image.is_some(), flags::BEFORE_IMAGE),
         );
         self.put_acl(acl);
         self.put_acl(parent_acl);
+        self.put_acl(previous_acl);
         // The length is known from the data, so the difference in the stat is zero.
         let known_len = data.as_ref().or(previous_data.as_ref()).map_or(0, |data| data.len() as u32);
         let stat = Stat { data_length: stat.data_length.wrapping_sub(known_len), ..*stat };
@@ -281,6 +296,10 @@ impl Segment {
 
     pub(super) fn last_zxid(&self) -> Zxid {
         self.last_state().zxid
+    }
+
+    pub(super) fn first_time_ms(&self) -> i64 {
+        self.txns.first().map_or(0, |txn| txn.time_ms)
     }
 
     /// The state after the last txn.
@@ -435,6 +454,15 @@ impl<'a> PackedChange<'a> {
         self.next_acl(set_flags & flags::PARENT_ACL != 0, &mut body)
     }
 
+    /// See [`Change::previous_acl`].
+    pub(super) fn previous_acl(self) -> &'a Acl {
+        let mut body = Unpacker(self.body);
+        let set_flags = body.byte();
+        self.next_acl(set_flags & flags::ACL != 0, &mut body);
+        self.next_acl(set_flags & flags::PARENT_ACL != 0, &mut body);
+        self.next_acl(set_flags & flags::PREVIOUS_ACL != 0, &mut body)
+    }
+
     /// Reads the next ACL of the body.
     fn next_acl(self, is_restricted: bool, body: &mut Unpacker<'a>) -> &'a Acl {
         if is_restricted { &self.segment.acls[body.varint() as usize] } else { &Acl::OPEN }
@@ -455,6 +483,7 @@ impl<'a> PackedChange<'a> {
         let has = |flag: u8| set_flags & flag != 0;
         self.next_acl(has(flags::ACL), &mut body);
         self.next_acl(has(flags::PARENT_ACL), &mut body);
+        self.next_acl(has(flags::PREVIOUS_ACL), &mut body);
         let base = DeltaBase { zxid, time_ms: segment.time_ms };
         let mut stat = body.stat(base);
         let before_image = has(flags::BEFORE_IMAGE).then(|| body.before_image(&stat, base));

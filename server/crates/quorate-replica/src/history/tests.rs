@@ -25,6 +25,7 @@ fn change(zxid: Zxid, index: u32, data_len: usize) -> Change {
         previous_data: None,
         acl: Acl::OPEN,
         parent_acl: Acl::OPEN,
+        previous_acl: Acl::OPEN,
         before_image: None,
     }
 }

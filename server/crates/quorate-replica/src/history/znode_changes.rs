@@ -8,7 +8,7 @@ use quorate_types::limits::PAGE_BYTES_MAX;
 use quorate_types::tenant::TENANTS;
 use quorate_types::{Acl, Caller, ChangeKind, Code, Error, HistoryPage, HistoryQuery, ListedChange, Perms, Zxid, path};
 
-use super::segment::{PackedChange, StoredTxn};
+use super::segment::{Packed, PackedChange, StoredTxn};
 use super::{ChangeHistory, Prefixes};
 use crate::outbox::listed_change_bytes;
 
@@ -45,17 +45,26 @@ impl ChangeHistory {
         if recursive && reaches_tenants && caller.tenant.is_none() && acl::is_super(caller) {
             since = since.max(self.last_tenant_restore);
         }
-        let mut page = HistoryPage { changes: Vec::new(), recursive, since, next_before: None };
+        let mut page = HistoryPage {
+            changes: Vec::new(),
+            recursive,
+            since,
+            since_time_ms: self.time_at(since),
+            is_cut_short: since == self.start && since >= Zxid::FIRST,
+            next_before: None,
+        };
         let mut filter =
             Filter { top, recursive, caller, tree, hidden: BTreeSet::new(), readable: &Acl::OPEN, compared: 0 };
         if before.0 > since && !acl::is_super(caller) && !self.recall_deletions(before, &mut filter) {
-            return Ok((HistoryPage { since: before.0, ..page }, filter.compared));
+            let since_time_ms = self.time_at(before.0);
+            return Ok((HistoryPage { since: before.0, since_time_ms, is_cut_short: false, ..page }, filter.compared));
         }
         let compared_max = filter.compared + COMPARED_MAX;
         let (mut bytes, mut last) = (0, before);
         for txn in self.txns_through(before.0).take_while(|txn| txn.zxid > since) {
             let StoredTxn { zxid, time_ms, author, changes } = txn;
             let end = if zxid == before.0 { changes.len().min(before.1 as usize) } else { changes.len() };
+            let mut is_wider = None;
             for index in (0..end).rev() {
                 let change = changes.get(index);
                 let (is_spent, is_shown) = (filter.compared >= compared_max, filter.shows(change));
@@ -72,9 +81,10 @@ impl ChangeHistory {
                     return Ok((page, filter.compared));
                 }
                 if is_shown {
-                    let (event, before_image) = change.unpack(true, true);
+                    let (event, before_image) = change.unpack(true, filter.may_read_previous_data(change));
                     let kind = before_image.map(|image| image.kind);
-                    let listed = ListedChange { event, time_ms, author: author.cloned(), kind };
+                    let reaches_outside = *is_wider.get_or_insert_with(|| filter.reaches_outside(changes));
+                    let listed = ListedChange { event, time_ms, author: author.cloned(), kind, reaches_outside };
                     bytes += listed_change_bytes(&listed);
                     page.changes.push(listed);
                 }
@@ -134,6 +144,15 @@ impl<'a> Filter<'a> {
             && self.may_read(change.acl())
             && self.may_read(change.parent_acl())
             && tree.acls_along(change.path).skip(path::components(top).count() + 1).all(|acl| self.may_read(acl))
+    }
+
+    fn reaches_outside(&mut self, txn: Packed<'a>) -> bool {
+        self.compared += txn.len();
+        (0..txn.len()).any(|index| !path::is_at_or_below(txn.get(index).path, self.top))
+    }
+
+    fn may_read_previous_data(&mut self, change: PackedChange<'a>) -> bool {
+        change.previous_acl().is_open() || self.may_read(change.previous_acl())
     }
 
     /// A znode that hid its past and its descendants still does so after its deletion.

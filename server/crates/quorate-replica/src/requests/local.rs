@@ -1,6 +1,7 @@
 //! The requests that this server answers itself, from a state that is recent enough for them.
 
 use alloc::boxed::Box;
+use alloc::format;
 
 use quorate_types::{
     Code, Consistency, Error, LocalOp, OutboxId, PointInTime, ReadOp, Reply, Request, Response, SessionId, StreamTree,
@@ -203,6 +204,12 @@ impl Replica {
                 if is_in_future(time_ms, cx) =>
             {
                 Err(Error::new(Code::BadArguments, "that time is still in the future; check its time zone"))
+            }
+            LocalOp::StreamTree(StreamTree { at: Some(PointInTime::Zxid(zxid)), .. })
+                if zxid < Zxid::FIRST && zxid != Zxid::ZERO && zxid != self.watches.history().start() =>
+            {
+                let detail = format!("zxid {zxid} is before the first transaction; is it a Unix time?");
+                Err(Error::new(Code::BadArguments, detail))
             }
             LocalOp::StreamTree(wanted) => {
                 match self.watches.stream_tree(&mut cx.tree, outbox, tag, &request.caller, &wanted) {

@@ -102,7 +102,7 @@ impl EventFanout {
                         .collect()
                 };
                 let events = match content.matches[..] {
-                    [Match { shows_data, is_hidden: false, .. }] => {
+                    [Match { shows_data, hides_previous_data: false, is_hidden: false, .. }] => {
                         self.recent.share(changes, with_data && shows_data, with_previous_data && shows_data, make)
                     }
                     _ => make(),
@@ -118,7 +118,8 @@ impl EventFanout {
 
 impl Content {
     fn event(&self, change: ChangeRef<'_>, matched: Match) -> Event {
-        let event = change.event(self.with_data && matched.shows_data, self.with_previous_data && matched.shows_data);
+        let with_previous_data = self.with_previous_data && matched.shows_data && !matched.hides_previous_data;
+        let event = change.event(self.with_data && matched.shows_data, with_previous_data);
         let stat = if matched.is_hidden { stat_of_hidden_root(event.stat) } else { event.stat };
         Event { stat, ..event }
     }

@@ -50,14 +50,14 @@ impl PastZnode {
 #[derive(Default)]
 pub(super) struct LaterAcls {
     /// The ACL that the znode had at its deletion.
-    deleted_with: Option<Acl>,
-    /// The ACL of the znode that has its path in the view.
-    in_view: Option<Acl>,
+    pub(super) deleted_with: Option<Acl>,
+    /// The ACL of the znode that has its path now.
+    pub(super) present: Option<Acl>,
 }
 
 impl LaterAcls {
     pub(super) fn iter(&self) -> impl Iterator<Item = &Acl> {
-        self.deleted_with.iter().chain(&self.in_view)
+        self.deleted_with.iter().chain(&self.present)
     }
 }
 
@@ -135,7 +135,7 @@ impl PastZnodes {
         slice.charge(1, 0);
         match znode.node {
             Some(node) if !self.is_skipped(&node.path) => {
-                Visit::Znode { node, later_acls: LaterAcls { deleted_with: znode.deleted_with, in_view: acl_in_view } }
+                Visit::Znode { node, later_acls: LaterAcls { deleted_with: znode.deleted_with, present: acl_in_view } }
             }
             Some(_) => Visit::Nothing,
             None => {

@@ -91,6 +91,8 @@ pub(super) struct Match {
     pub(super) change: u32,
     /// Whether the event may contain data. A caller with READ on the parent can lack it on the child.
     pub(super) shows_data: bool,
+    /// Whether the previous data is secret even so, because the caller has got access only in the same txn.
+    pub(super) hides_previous_data: bool,
     /// Whether the znode is the root of a tenant, of which the caller may only learn that it exists.
     pub(super) is_hidden: bool,
 }
@@ -376,10 +378,11 @@ impl GroupKey {
         if self.options.exclude.contains(change.kind) {
             return None;
         }
+        let hides_previous_data = self.options.with_previous_data && !self.may_read(change.previous_acl());
         match relation {
             Relation::Watched => {
                 let may_read = znode.includes(&self.caller) && self.may_read(change.acl());
-                may_read.then_some(Match { change: index, shows_data: true, is_hidden: false })
+                may_read.then_some(Match { change: index, shows_data: true, hides_previous_data, is_hidden: false })
             }
             Relation::Child => {
                 let may_read = parent.includes(&self.caller) && self.may_read(change.parent_acl());
@@ -389,7 +392,7 @@ impl GroupKey {
                     // Without data, this flag has no effect. It is then the same for all callers, so that their watches
                     // can share an event.
                     let shows_data = !wants_data || !is_hidden && self.may_read(change.acl());
-                    Match { change: index, shows_data, is_hidden }
+                    Match { change: index, shows_data, hides_previous_data, is_hidden }
                 })
             }
         }

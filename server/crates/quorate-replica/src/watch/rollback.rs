@@ -199,7 +199,7 @@ impl Subtree<'_> {
         self.update(path, slice, |znode| znode.node.as_mut().map(change)).ok_or_else(|| misfit(path))
     }
 
-    fn check_readable(&self, acl: &Acl) -> Result<(), Error> {
+    pub(super) fn check_readable(&self, acl: &Acl) -> Result<(), Error> {
         if acl::permits(acl, self.caller, Perms::READ) {
             return Ok(());
         }
@@ -208,11 +208,10 @@ impl Subtree<'_> {
     }
 }
 
-fn too_old(top: &str, PastState { zxid, time_ms }: PastState) -> Error {
-    let time = jiff::Timestamp::from_millisecond(time_ms).unwrap_or_default();
+fn too_old(top: &str, oldest: PastState) -> Error {
     let detail = format!(
-        "at this server, the history of this subtree reaches back to zxid {zxid} ({time:.3}) only: ask for a later \
-         state; for earlier ones, an operator can run `quorate export` or `quorate undo` with --log or --backup"
+        "in this server's memory, the history of this subtree reaches back to {oldest} only: ask for a later state, \
+         or set from_disk, which lets the server read its log"
     );
     Error::at(Code::Compacted, top, detail)
 }

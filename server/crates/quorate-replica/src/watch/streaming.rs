@@ -156,8 +156,9 @@ impl Watches {
         }
         let oldest = self.history.start_for(&key.path, &key.caller, tree);
         let Some(cursor) = self.history.cursor_after(start).filter(|_| start.zxid >= oldest) else {
+            let reach = crate::history::PastState { zxid: oldest, time_ms: self.history.time_at(oldest) };
             let detail = format!(
-                "the watch begins after {}, but the history only after {oldest}; start again from the current state",
+                "the watch begins after {}, but the history only after {reach}; start again from the current state",
                 start.zxid
             );
             let error = Error::new(Code::Compacted, detail);

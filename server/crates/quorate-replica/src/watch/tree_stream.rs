@@ -2,11 +2,13 @@
 //! znodes that contain a text. For a tree of the past, a [`Rollback`] comes first.
 
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use quorate_tree::{Tree, acl};
-use quorate_types::{Acl, Caller, Code, Error, Perms, Reply, Response, StreamTree, Tag, TreeNode, Zxid};
+use quorate_types::{Acl, Caller, Code, Error, Perms, PointInTime, Reply, Response, StreamTree, Tag, TreeNode, Zxid};
 
 use super::past_znodes::{LaterAcls, PastZnodes, Visit};
 use super::rollback::{Rollback, Subtree};
@@ -31,6 +33,8 @@ struct Progress {
     phase: Phase,
     /// Empty for a tree of the present.
     past: PastZnodes,
+    /// Only if the view itself is the earlier state: the last ACLs of its znodes that were deleted since.
+    deleted_with: Option<BTreeMap<String, Acl>>,
     /// Set once the top was found and may be read.
     has_top: bool,
     /// Number of znodes that were left out so far, because the caller may not read them.
@@ -58,6 +62,30 @@ impl TreeStream {
 
     pub(super) fn rolled_back_bytes(&self) -> usize {
         self.progress.past.bytes()
+    }
+
+    /// Skips the rollback, because a replay has opened the view of `traversal` at the earlier state. `deleted_with` has
+    /// the last ACLs of the znodes that were deleted since, and `ancestors` those of the top's deleted ancestors.
+    ///
+    /// # Errors
+    /// As for a [`Rollback`].
+    pub(super) fn begin_in_the_past(
+        &mut self,
+        traversal: &Traversal,
+        tree: &Tree,
+        history: &ChangeHistory,
+        deleted_with: BTreeMap<String, Acl>,
+        ancestors: &[Acl],
+    ) -> Result<(), Error> {
+        let znodes = &mut self.progress.past;
+        let mut subtree = Subtree { request: &self.request, caller: &self.caller, tree, traversal, znodes };
+        Rollback::begin(PointInTime::Zxid(traversal.zxid()), &mut subtree, history)?;
+        for acl in ancestors {
+            subtree.check_readable(acl)?;
+        }
+        self.progress.phase = Phase::Reading(traversal.zxid());
+        self.progress.deleted_with = Some(deleted_with);
+        Ok(())
     }
 
     /// Emits the next znodes. Returns the response that ends the stream, or `None` if there is more to do.
@@ -131,6 +159,12 @@ impl TreeStream {
                 Visit::Nothing => continue,
                 Visit::End if self.progress.has_top => return Ok(true),
                 Visit::End => return Err(self.missing_top()),
+            };
+            let later_acls = match &self.progress.deleted_with {
+                Some(deleted) => {
+                    LaterAcls { deleted_with: deleted.get(&node.path).cloned(), present: tree.acl(&node.path) }
+                }
+                None => later_acls,
             };
             let is_visible = Visibility::new(tree.tenants(), &node.path).includes(&self.caller);
             let is_hidden = self.progress.past.is_hidden(&node.path);

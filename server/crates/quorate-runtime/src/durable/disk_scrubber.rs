@@ -37,7 +37,7 @@ const STEP_BYTES: u64 = 512 * 1024;
 /// neither thread holds during I/O.
 #[derive(Default)]
 pub(super) struct Segments {
-    extents: Vec<Extent>,
+    pub(super) extents: Vec<Extent>,
     /// All segments up to this [position in the log](Extent::rank) are condemned: one of them is damaged, and a new
     /// snapshot has to replace them all.
     condemned_to: Option<(u64, u64)>,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_replica::{DiskInput, DiskOp, SpaceLevel};
-use quorate_storage::{Completeness, Disk, Log, LogError, Meta, MetaFile, SnapshotInfo, Space};
+use quorate_storage::{Completeness, Disk, Disposal, Log, LogError, Meta, MetaFile, SnapshotInfo, Space};
 use quorate_sync::Mutex;
 use quorate_types::{Frame, LogHints, ServerId, Zxid};
 use quorate_zab::LogRead;
@@ -33,6 +33,8 @@ pub struct LogWork<D: Disk> {
     pub(super) segments: Arc<Mutex<Segments>>,
     confirmation_timer: ConfirmationTimer,
     boot_id: u64,
+    /// See [`quorate_storage::Options::archives`].
+    pub(super) archives: bool,
     /// Operations that wait for disk space, in order.
     waiting: VecDeque<DiskOp>,
     /// Why the first waiting operation has failed.
@@ -72,6 +74,7 @@ impl<D: Disk> LogWork<D> {
             meta: Arc::new(Mutex::new(meta)),
             confirmation_timer: ConfirmationTimer::default(),
             boot_id,
+            archives: false,
             waiting: VecDeque::new(),
             refusal: None,
             pending_purge: None,
@@ -243,7 +246,9 @@ impl<D: Disk> LogWork<D> {
     /// again, and no operation waits for it.
     fn purge(&mut self) -> Result<(), LogError> {
         let Some(oldest_kept) = self.pending_purge else { return Ok(()) };
-        match self.log.purge(oldest_kept) {
+        let disposal =
+            if self.archives && self.level == SpaceLevel::Ample { Disposal::Archive } else { Disposal::Remove };
+        match self.log.purge(oldest_kept, disposal) {
             Err(error) if !error.is_fatal() => Ok(()),
             purged => {
                 self.pending_purge = None;

@@ -10,7 +10,7 @@ use quorate_zab::{Promise, SnapshotBase, VotingStatus};
 use thiserror::Error;
 
 use crate::durable::disk_scrubber::DiskScrubber;
-use crate::durable::{LogWork, SnapshotWork};
+use crate::durable::{LogReader, LogWork, SnapshotWork};
 
 /// Bytes of the log that are read at once.
 const READ_BYTES: usize = 4 * 1024 * 1024;
@@ -21,6 +21,7 @@ pub struct Recovered<D: Disk> {
     pub log: LogWork<D>,
     /// State of the snapshot thread.
     pub snapshots: SnapshotWork<D>,
+    pub reader: LogReader<D>,
     /// Content of the data directory.
     pub found: quorate_storage::Recovered,
 }
@@ -143,10 +144,18 @@ pub fn recover<D: Disk>(
         }
         progress(after, found.last.zxid);
     }
-    let log = LogWork::new(log, meta, boot_id);
+    let mut log = LogWork::new(log, meta, boot_id);
+    log.archives = options.archives;
+    let reader = LogReader::new(disk.clone(), &log, hash_seed);
     let mut scrubber = DiskScrubber::new(disk, &log);
     scrubber.condemn_skipped(&found, &mut snapshots);
-    Ok(Recovered { recovery, log, snapshots: SnapshotWork::new(snapshots, scrubber, cluster, hash_seed), found })
+    Ok(Recovered {
+        recovery,
+        log,
+        snapshots: SnapshotWork::new(snapshots, scrubber, cluster, hash_seed),
+        reader,
+        found,
+    })
 }
 
 fn load<D: Disk>(snapshots: &Snapshots<D>, zxid: Zxid, hash_seed: u64) -> Result<Tree, RecoverError> {

@@ -39,7 +39,7 @@ impl Server {
     }
 
     pub(crate) fn start(disk: SimDisk) -> Result<Server, RecoverError> {
-        let Recovered { recovery, log, snapshots, found } = open(&disk)?;
+        let Recovered { recovery, log, snapshots, found, .. } = open(&disk)?;
         let now = Now { monotonic_ms: 1_000, wall_ms: 1_700_000_000_000 };
         let replica = recovery.finish(now);
         let mut server = Server {

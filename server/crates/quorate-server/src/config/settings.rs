@@ -264,6 +264,14 @@ pub struct Settings {
     #[arg(long, env = "QUORATE_SNAPSHOT_BYTES", value_name = "SIZE")]
     pub snapshot_bytes: Option<Size>,
 
+    /// Keep the log for this time, such as 12h or 3d, so that users can read and undo changes that old [default: off]
+    #[arg(long, env = "QUORATE_LOG_RETENTION", value_name = "TIME")]
+    pub log_retention: Option<String>,
+
+    /// Disk space that log_retention may take [default: 1/4 of the volume, at most 4GiB]
+    #[arg(long, env = "QUORATE_LOG_RETENTION_BYTES", value_name = "SIZE")]
+    pub log_retention_bytes: Option<Size>,
+
     /// Size of one log file, 1MiB to 1GiB [default: 1/64 of the volume, at most 64MiB]
     #[arg(long, env = "QUORATE_SEGMENT_BYTES", value_name = "SIZE")]
     pub segment_bytes: Option<Size>,
@@ -374,6 +382,8 @@ impl Settings {
             enforce_quotas: self.enforce_quotas.or(other.enforce_quotas),
             snapshot_records: self.snapshot_records.or(other.snapshot_records),
             snapshot_bytes: self.snapshot_bytes.or(other.snapshot_bytes),
+            log_retention: self.log_retention.or(other.log_retention),
+            log_retention_bytes: self.log_retention_bytes.or(other.log_retention_bytes),
             segment_bytes: self.segment_bytes.or(other.segment_bytes),
             outbox_bytes: self.outbox_bytes.or(other.outbox_bytes),
             watch_bytes: self.watch_bytes.or(other.watch_bytes),

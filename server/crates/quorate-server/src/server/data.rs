@@ -161,8 +161,8 @@ fn open_disk(config: &Config) -> Result<(RealDisk, DiskLimits), StartError> {
 }
 
 fn options(limits: DiskLimits) -> Options {
-    let DiskLimits { segment_bytes, snapshots_kept, .. } = limits;
-    Options { segment_bytes, snapshots_kept, ..Options::default() }
+    let DiskLimits { segment_bytes, snapshots_kept, retention, .. } = limits;
+    Options { segment_bytes, snapshots_kept, archives: retention.duration_ms > 0, ..Options::default() }
 }
 
 fn open(

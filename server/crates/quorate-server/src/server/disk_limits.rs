@@ -4,7 +4,7 @@
 //! well below the size of the volume, as long as the state does.
 
 use quorate_replica::limits;
-use quorate_storage::Volume;
+use quorate_storage::{Retention, Volume};
 use thiserror::Error;
 
 use crate::config::{Config, Size};
@@ -34,6 +34,16 @@ const EXCESS_FACTOR: u64 = 4;
 /// while it is being written, and the log.
 const STATE_DIVISOR: u64 = 4;
 
+/// By default, the archive may take the volume's size divided by this, up to a size that is read in about half a
+/// minute.
+const ARCHIVE_DIVISOR: u64 = 4;
+const ARCHIVE_BYTES_MAX: u64 = 4096 * MIB;
+
+/// The archive leaves the volume's size divided by this free, which is twice the threshold of the alert. On a large
+/// volume that others have filled, it does not give way while there is room for many snapshots.
+const FREE_DIVISOR: u64 = 5;
+const FREE_BYTES_MAX: u64 = 16 * 1024 * MIB;
+
 /// Log size of a small record, including its batch overhead.
 const RECORD_BYTES: u64 = 512;
 
@@ -48,6 +58,7 @@ pub(super) struct DiskLimits {
     pub(super) snapshot_records: u64,
     pub(super) snapshot_bytes: u64,
     pub(super) snapshots_kept: usize,
+    pub(super) retention: Retention,
 }
 
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
@@ -84,7 +95,8 @@ impl DiskLimits {
         let snapshot_records = config.snapshot_records.unwrap_or(default_snapshot_records);
         let is_large = total_bytes >= VOLUME_BYTES_LARGE;
         let snapshots_kept = if is_large { SNAPSHOTS_KEPT_LARGE } else { SNAPSHOTS_KEPT_SMALL };
-        Ok(DiskLimits { segment_bytes, snapshot_records, snapshot_bytes, snapshots_kept })
+        let retention = retention(config, total_bytes);
+        Ok(DiskLimits { segment_bytes, snapshot_records, snapshot_bytes, snapshots_kept, retention })
     }
 
     /// Maximum number of log segments between two snapshots.
@@ -94,7 +106,7 @@ impl DiskLimits {
 
     /// Logs the limits, and warns about a small volume or settings that do not fit it.
     pub(super) fn log(&self, config: &Config, volume: Volume) {
-        let DiskLimits { segment_bytes, snapshot_records, snapshot_bytes, snapshots_kept } = *self;
+        let DiskLimits { segment_bytes, snapshot_records, snapshot_bytes, snapshots_kept, retention: _ } = *self;
         let total_bytes = volume.total_bytes;
         let (volume, free) = (Size(total_bytes), Size(volume.free_bytes));
         tracing::info!(
@@ -123,6 +135,17 @@ impl DiskLimits {
     }
 }
 
+fn retention(config: &Config, total_bytes: u64) -> Retention {
+    if config.log_retention.is_zero() {
+        return Retention::default();
+    }
+    Retention {
+        duration_ms: config.log_retention.as_millis().try_into().unwrap_or(u64::MAX),
+        bytes_max: config.log_retention_bytes.unwrap_or((total_bytes / ARCHIVE_DIVISOR).min(ARCHIVE_BYTES_MAX)),
+        free_bytes_min: (total_bytes / FREE_DIVISOR).min(FREE_BYTES_MAX),
+    }
+}
+
 fn default_segment_bytes(total_bytes: u64) -> u64 {
     (total_bytes / SEGMENT_DIVISOR / MIB * MIB).clamp(MIB, quorate_storage::log::SEGMENT_BYTES)
 }
@@ -145,6 +168,7 @@ mod tests {
                 snapshot_records,
                 snapshot_bytes: snapshot_mib * MIB,
                 snapshots_kept,
+                retention: Retention::default(),
             };
             assert_eq!(limits(Settings::default(), total_mib * MIB), Ok(expected), "{total_mib} MiB");
         };

@@ -9,6 +9,7 @@ use quorate_replica::{Control, Input, Replica};
 use quorate_runtime::audit::AuditLog;
 use quorate_runtime::clock::Clock;
 use quorate_runtime::disk::Disk;
+use quorate_runtime::disk_history::DiskHistory;
 use quorate_runtime::durable::Recovered;
 use quorate_runtime::events::observation::Observation;
 use quorate_runtime::handles::{Handles, Options};
@@ -32,7 +33,7 @@ pub(super) struct Running {
 pub(super) fn start(config: &Config, tasks: &Tasks) -> Result<Running, StartError> {
     let clock = Clock::start();
     let boot_id = getrandom::u64().map_err(StartError::Random)?;
-    let (Recovered { recovery, log, snapshots, found }, disk_limits) = data::recover(config, boot_id)?;
+    let (Recovered { recovery, log, snapshots, reader, found }, disk_limits) = data::recover(config, boot_id)?;
     let handles = create_handles(config, &found.meta, boot_id, clock)?;
     handles.events.observe(&kind_of_start(config, &found), clock.now());
     let mut replica = recovery.finish(clock.now());
@@ -41,6 +42,7 @@ pub(super) fn start(config: &Config, tasks: &Tasks) -> Result<Running, StartErro
     let dir = snapshots.dir().clone();
     let disk = Disk::start(log, snapshots, &handles.inbox, &handles.metrics).map_err(StartError::Thread)?;
     tasks.spawn_until_stop(handles.metrics.volume.clone().keep_fresh(config.data_dir.clone()));
+    tasks.spawn_until_stop(DiskHistory::start(Arc::clone(&handles), reader, disk_limits.retention));
     Ok(Running { handles, replica, disk, snapshots: dir, disk_limits })
 }
 

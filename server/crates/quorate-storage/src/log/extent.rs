@@ -1,24 +1,30 @@
-//! `Extent`: the durable records of one segment, which another thread can verify while the log is written.
+//! `Extent`: the durable records of one segment, which another thread can read while the log is written.
 //!
 //! No durable record is overwritten, not even by a truncation, and no name of a segment is used twice. So an extent
 //! stays valid for as long as its file exists.
 
-use quorate_types::Zxid;
+use std::io::ErrorKind;
+use std::ops::ControlFlow;
+
+use quorate_types::{Frame, LogPosition, Zxid};
 
 use super::reader::BatchReader;
-use super::recover::open_segment;
-use super::{DATA_OFFSET, Log, LogError, LogIdentity, READ_PIECE_BYTES_MIN, SegmentHeader};
-use crate::error::{Corruption, During};
+use super::recover::{open_segment, open_segment_at};
+use super::{DATA_OFFSET, Log, LogError, LogIdentity, READ_PIECE_BYTES_MIN, Segment, SegmentHeader};
+use crate::error::{Corruption, During, IoError};
 use crate::layout::{self, DataDir};
 use crate::{Disk, DiskFile};
 
+/// Bytes per read of [`Extent::visit`]: few enough not to delay a sync of the log on the same device.
+const VISIT_PIECE_BYTES: usize = 256 * 1024;
+
 #[derive(Clone, Copy, Debug)]
 pub struct Extent {
-    identity: LogIdentity,
-    id: u64,
+    pub(crate) identity: LogIdentity,
+    pub(crate) id: u64,
     /// The records up to this one are verified, or in earlier segments.
-    after: Zxid,
-    last: Zxid,
+    pub(crate) after: Zxid,
+    pub(crate) last: Zxid,
     /// Where the log goes on writing. The pages from there on stay cached, or an append would have to read them.
     appends_at: Option<u64>,
 }
@@ -37,6 +43,59 @@ impl<D: Disk> Log<D> {
 }
 
 impl Extent {
+    pub(crate) fn archived(identity: LogIdentity, id: u64, after: Zxid, last: Zxid) -> Extent {
+        Extent { identity, id, after, last, appends_at: None }
+    }
+
+    /// The path that the segment has once it is purged into the archive.
+    pub(crate) fn archived_path(&self) -> String {
+        layout::archived_segment(self.identity.generation, self.id, self.after, self.last)
+    }
+
+    /// Opens the segment, wherever it is now. It moves only from the log to the archive, so no move is missed.
+    pub(crate) fn open<D: Disk>(&self, disk: &D) -> Result<Segment<D::File>, IoError> {
+        match open_segment_at(disk, self.identity, self.id, self.path()) {
+            Err(error) if error.source.kind() == ErrorKind::NotFound => {
+                open_segment_at(disk, self.identity, self.id, self.archived_path())
+            }
+            opened => opened,
+        }
+    }
+
+    /// Calls `visit` with the records after `position`, which it advances, until it breaks.
+    pub(crate) fn visit<D: Disk, T>(
+        &self,
+        disk: &D,
+        position: &mut LogPosition,
+        mut visit: impl FnMut(Frame) -> ControlFlow<T>,
+    ) -> Result<ControlFlow<T>, LogError> {
+        let segment = self.open(disk)?;
+        let mut reader = BatchReader::new(&segment, DATA_OFFSET, VISIT_PIECE_BYTES);
+        let mut frames = Vec::new();
+        while position.zxid < self.last {
+            let after = position.zxid;
+            let offset = reader.offset();
+            let corrupt = |reason| {
+                LogError::Corrupt(Corruption { file: segment.path.clone(), offset, batch: None, after, reason })
+            };
+            let Ok(batch) = reader.next().during("read", &segment.path)? else {
+                return Err(corrupt("the batch differs from what was written".to_owned()));
+            };
+            batch.visit(|frame| frames.push(frame)).map_err(corrupt)?;
+            // After a truncation, the last batch may have records after the end of the extent.
+            for frame in frames.drain(..).filter(|frame| after < frame.zxid() && frame.zxid() <= self.last) {
+                if !frame.continues(position.zxid, position.chain) {
+                    return Err(corrupt("the batch continues another history".to_owned()));
+                }
+                *position = LogPosition { zxid: frame.zxid(), chain: frame.chain() };
+                if let flow @ ControlFlow::Break(_) = visit(frame) {
+                    return Ok(flow);
+                }
+            }
+        }
+        Ok(ControlFlow::Continue(()))
+    }
+
     /// The generation and the id of the segment, which are greater for each later segment.
     #[must_use]
     pub fn rank(&self) -> (u64, u64) {
@@ -52,6 +111,11 @@ impl Extent {
     #[must_use]
     pub fn after(&self) -> Zxid {
         self.after
+    }
+
+    #[must_use]
+    pub fn last(&self) -> Zxid {
+        self.last
     }
 
     /// Verifies what a start from the snapshot at `at` needs of this segment: the later records, and a header that can

@@ -455,8 +455,16 @@ pub(super) fn open_segment<D: Disk>(
     identity: LogIdentity,
     id: u64,
 ) -> Result<Segment<D::File>, IoError> {
-    let path = layout::segment(identity.generation, id);
-    let file = dir.disk.open(&path).during("open", &path)?;
+    open_segment_at(&dir.disk, identity, id, layout::segment(identity.generation, id))
+}
+
+pub(super) fn open_segment_at<D: Disk>(
+    disk: &D,
+    identity: LogIdentity,
+    id: u64,
+    path: String,
+) -> Result<Segment<D::File>, IoError> {
+    let file = disk.open(&path).during("open", &path)?;
     let allocated = file.len().during("read the length of", &path)?;
     let start = LogPosition::default();
     let index = Index::default();

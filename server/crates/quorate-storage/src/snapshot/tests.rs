@@ -15,7 +15,13 @@ fn open(disk: &SimDisk) -> Snapshots<SimDisk> {
     if dir.generations().unwrap().is_empty() {
         dir.create_generation(1).unwrap();
     }
-    Snapshots::open(&dir, CLUSTER, 1, SnapshotOptions { kept_min: 2, flush_bytes: 100, segment_bytes: 0 }).unwrap()
+    Snapshots::open(
+        &dir,
+        CLUSTER,
+        1,
+        SnapshotOptions { kept_min: 2, flush_bytes: 100, segment_bytes: 0, archives: false },
+    )
+    .unwrap()
 }
 
 fn header(zxid: u64) -> SnapshotHeader {

@@ -2,7 +2,7 @@
 
 use quorate_storage::sim::{Crash, Faults, Rng};
 use quorate_storage::{
-    Completeness, Disk, DiskFile, LogError, Meta, OpenError, SimDisk, SnapshotError, Space, Storage,
+    Completeness, Disk, DiskFile, Disposal, LogError, Meta, OpenError, SimDisk, SnapshotError, Space, Storage,
 };
 use quorate_types::{ClusterId, Zxid};
 
@@ -181,7 +181,7 @@ fn reserve_fits_snapshot_on_full_disk() {
     storage.snapshots.add(info);
     let oldest = storage.snapshots.purge_all_but_newest().unwrap();
     assert_eq!(oldest, Some(last));
-    storage.log.purge(last).unwrap();
+    storage.log.purge(last, Disposal::Remove).unwrap();
     model.snapshots.insert(last);
     resize(&disk, 300_000);
     assert!(append_until_full(&mut storage, &mut model) > 10, "the purge has released no space");
@@ -380,7 +380,7 @@ fn replaced_segments_are_removed_once_space_is_free() {
     assert!(segments(&disk) > 5);
     assert_eq!(storage.log.prepare_spare().unwrap(), Space::Low);
     // Until the replaced segments are removed, the oldest segment must stay: the newest begins after a record in it.
-    assert!(matches!(storage.log.purge(model.last().zxid), Err(LogError::Full(_))));
+    assert!(matches!(storage.log.purge(model.last().zxid, Disposal::Remove), Err(LogError::Full(_))));
 
     disk.set_faults(Faults { full_dirs: 0, ..disk.faults() });
     let restarted = disk.fork().crash(Crash::Power);
@@ -413,7 +413,7 @@ fn start_ignores_replaced_segments_that_could_not_be_removed() {
                     Err(error) => assert!(matches!(error, LogError::Full(_)), "seed {seed}: {error}"),
                 }
                 // Removes only replaced segments, and fails if one of them is left.
-                left += u32::from(storage.log.purge(Zxid::ZERO).is_err());
+                left += u32::from(storage.log.purge(Zxid::ZERO, Disposal::Remove).is_err());
             }
         }
         disk.set_faults(Faults { full_dirs: 0, ..disk.faults() });

@@ -19,7 +19,7 @@ pub(crate) const KEEPS_LOG_SPACE: bool = true;
 
 /// Segments are small, so that a schedule fills many of them.
 pub(crate) fn options() -> Options {
-    Options { segment_bytes: 16 * 1024, snapshots_kept: 2, snapshot_flush_bytes: 2000 }
+    Options { segment_bytes: 16 * 1024, snapshots_kept: 2, snapshot_flush_bytes: 2000, archives: false }
 }
 
 #[derive(Clone, Debug)]

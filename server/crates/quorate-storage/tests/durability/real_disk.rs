@@ -3,7 +3,7 @@
 use std::os::unix::fs::PermissionsExt;
 
 use quorate_storage::sim::Rng;
-use quorate_storage::{OpenError, RealDisk, Space, Storage};
+use quorate_storage::{Disposal, OpenError, RealDisk, Space, Storage};
 use quorate_types::{Frame, FrameKind, LogHints, Zxid};
 
 use super::model::{Model, hints, initialized, open, position, receive_snapshot, write_snapshot};
@@ -29,7 +29,7 @@ fn real_disk_matches_model() {
     }
     let oldest = storage.snapshots.purge().unwrap().unwrap();
     model.snapshots = model.snapshots.split_off(&oldest);
-    storage.log.purge(oldest).unwrap();
+    storage.log.purge(oldest, Disposal::Remove).unwrap();
     assert!(storage.log.start().zxid > Zxid::ZERO);
     let last = *model.snapshots.last().unwrap();
     storage.log.truncate_after(last).unwrap();

@@ -1,7 +1,7 @@
 //! `Run`: one sequence of operations on a simulated disk, and the model of its expected content.
 
 use quorate_storage::sim::{Crash, Faults, Rng};
-use quorate_storage::{Disk, LogError, OpenError, SimDisk, SnapshotError, SnapshotHeader, Space, Storage};
+use quorate_storage::{Disk, Disposal, LogError, OpenError, SimDisk, SnapshotError, SnapshotHeader, Space, Storage};
 use quorate_types::{Epoch, Frame, LogPosition, ServerId, Zxid};
 
 use super::model::{Model, hints, initialized, open, position, receive_snapshot, write_snapshot};
@@ -243,7 +243,7 @@ impl Run {
         let interrupted = Interrupted(vec![self.model.clone(), before]);
         let Ok(oldest) = self.storage().snapshots.purge() else { return Err(interrupted) };
         let Some(oldest) = oldest else { return Ok(()) };
-        if self.storage().log.purge(oldest).is_err() {
+        if self.storage().log.purge(oldest, Disposal::Remove).is_err() {
             return Err(interrupted);
         }
         assert!(self.storage().log.start().zxid <= oldest, "purged too much");

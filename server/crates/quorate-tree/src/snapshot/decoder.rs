@@ -173,16 +173,9 @@ impl SnapshotDecoder {
 
     /// Decodes all complete records, and returns the rest.
     fn decode_records<'a>(&mut self, mut bytes: &'a [u8]) -> Result<&'a [u8], SnapshotError> {
-        while let Some((head, rest)) = bytes.split_first_chunk::<{ record::HEAD_BYTES }>() {
-            let [kind, len @ ..] = *head;
-            let len = u32::from_le_bytes(len) as usize;
-            if len > record::BODY_BYTES_MAX {
-                return Err(SnapshotError::Invalid("wrong length of a record"));
-            }
-            let Some((body, rest)) = rest.split_at_checked(len) else { break };
-            self.exceeds_first_release |= len > record::FIRST_RELEASE_BODY_BYTES_MAX;
-            self.decode_record(Kind::from_byte(kind)?, Fields(body))?;
-            bytes = rest;
+        while let Some((kind, fields)) = record::take(&mut bytes)? {
+            self.exceeds_first_release |= fields.0.len() > record::FIRST_RELEASE_BODY_BYTES_MAX;
+            self.decode_record(kind, fields)?;
         }
         Ok(bytes)
     }
@@ -323,9 +316,7 @@ impl SnapshotDecoder {
         self.tree.acls.add_reference(acl);
         let new = NewZnode { parent, name, data: record.data, kind, acl, zxid, time_ms, last_view: 0 };
         let mut znode = Znode::new(&new, &self.tree.values);
-        (znode.mzxid, znode.mtime_ms) = (record.mzxid, record.mtime_ms);
-        (znode.version, znode.aversion) = (record.version, record.aversion);
-        znode.set_creations_and_pzxid(record.creations, record.pzxid);
+        record.set_stat(&mut znode);
         let id = self.tree.slab.insert(znode);
         if let NodeKind::Ephemeral(session) = kind {
             self.tree.sessions.add_ephemeral(session, id);

@@ -80,6 +80,18 @@ pub(super) fn put(out: &mut Vec<u8>, kind: Kind, put_body: impl FnOnce(&mut Vec<
     out[at..at + 4].copy_from_slice(&(len as u32).to_le_bytes());
 }
 
+/// Takes the first record off `bytes`; `None` if it is incomplete.
+pub(super) fn take<'a>(bytes: &mut &'a [u8]) -> Result<Option<(Kind, Fields<'a>)>, SnapshotError> {
+    let Some((&[kind, len @ ..], rest)) = bytes.split_first_chunk::<HEAD_BYTES>() else { return Ok(None) };
+    let len = u32::from_le_bytes(len) as usize;
+    if len > BODY_BYTES_MAX {
+        return Err(SnapshotError::Invalid("wrong length of a record"));
+    }
+    let Some((body, rest)) = rest.split_at_checked(len) else { return Ok(None) };
+    *bytes = rest;
+    Ok(Some((Kind::from_byte(kind)?, Fields(body))))
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Header {
     pub(super) zxid: Zxid,
@@ -256,6 +268,16 @@ impl<'a> ZnodeRecord<'a> {
             _ => return Err(SnapshotError::Invalid("invalid mark of null data")),
         };
         Ok(record)
+    }
+
+    pub(super) fn set_stat(&self, znode: &mut Znode) {
+        znode.czxid = self.czxid;
+        znode.mzxid = self.mzxid;
+        znode.ctime_ms = self.ctime_ms;
+        znode.mtime_ms = self.mtime_ms;
+        znode.version = self.version;
+        znode.aversion = self.aversion;
+        znode.set_creations_and_pzxid(self.creations, self.pzxid);
     }
 }
 

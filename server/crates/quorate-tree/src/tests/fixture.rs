@@ -134,7 +134,12 @@ impl TestEnsemble {
             Some(changes_of_txn) => changes_of_txn,
             None => changes.clone(),
         };
-        let as_logged = |change: Change| Change { previous_data: None, before_image: None, ..change };
+        let as_logged = |change: Change| Change {
+            previous_data: None,
+            previous_acl: quorate_types::Acl::OPEN,
+            before_image: None,
+            ..change
+        };
         let without_previous: Vec<_> = changes.iter().cloned().map(as_logged).collect();
         let expected: Vec<_> = expected.into_iter().map(as_logged).collect();
         assert_eq!(without_previous, expected, "the txn lists other changes than the tree makes");

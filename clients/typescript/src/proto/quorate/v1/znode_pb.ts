@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file quorate/v1/znode.proto.
  */
 export const file_quorate_v1_znode: GenFile = /*@__PURE__*/
-  fileDesc("ChZxdW9yYXRlL3YxL3pub2RlLnByb3RvEgpxdW9yYXRlLnYxIoQCCg1DcmVhdGVSZXF1ZXN0EgwKBHBhdGgYASABKAkSEQoEZGF0YRgCIAEoDEgAiAEBEiQKBG1vZGUYAyABKA4yFi5xdW9yYXRlLnYxLkNyZWF0ZU1vZGUSDgoGdHRsX21zGAQgASgEEiEKA2FjbBgFIAEoCzIPLnF1b3JhdGUudjEuQWNsSAGIAQESFgoOY3JlYXRlX3BhcmVudHMYBiABKAgSEgoKa2VlcF92YWx1ZRgHIAEoCBIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gCiAEBQgcKBV9kYXRhQgYKBF9hY2xCCgoIX29wdGlvbnMiZwoOQ3JlYXRlUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIMCgRwYXRoGAIgASgJEh4KBHN0YXQYAyABKAsyEC5xdW9yYXRlLnYxLlN0YXQiWAoKR2V0UmVxdWVzdBIMCgRwYXRoGAEgASgJEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSACIAQFCCgoIX29wdGlvbnMicgoLR2V0UmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIRCgRkYXRhGAIgASgMSACIAQESHgoEc3RhdBgDIAEoCzIQLnF1b3JhdGUudjEuU3RhdEIHCgVfZGF0YSJbCg1FeGlzdHNSZXF1ZXN0EgwKBHBhdGgYASABKAkSMAoHb3B0aW9ucxgPIAEoCzIaLnF1b3JhdGUudjEuUmVxdWVzdE9wdGlvbnNIAIgBAUIKCghfb3B0aW9ucyJnCg5FeGlzdHNSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEiMKBHN0YXQYAiABKAsyEC5xdW9yYXRlLnYxLlN0YXRIAIgBAUIHCgVfc3RhdCLnAQoOU2V0RGF0YVJlcXVlc3QSDAoEcGF0aBgBIAEoCRIRCgRkYXRhGAIgASgMSAGIAQESEQoHdmVyc2lvbhgDIAEoBUgAEg8KBW16eGlkGAQgASgESAASDgoGdXBzZXJ0GAUgASgIEiEKA2FjbBgGIAEoCzIPLnF1b3JhdGUudjEuQWNsSAKIAQESMAoHb3B0aW9ucxgPIAEoCzIaLnF1b3JhdGUudjEuUmVxdWVzdE9wdGlvbnNIA4gBAUIOCgxwcmVjb25kaXRpb25CBwoFX2RhdGFCBgoEX2FjbEIKCghfb3B0aW9ucyJrCg9TZXREYXRhUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIeCgRzdGF0GAIgASgLMhAucXVvcmF0ZS52MS5TdGF0Eg8KB2NyZWF0ZWQYAyABKAgiuQEKDURlbGV0ZVJlcXVlc3QSDAoEcGF0aBgBIAEoCRIRCgd2ZXJzaW9uGAIgASgFSAASDwoFbXp4aWQYAyABKARIABIRCglyZWN1cnNpdmUYBCABKAgSFQoNcmVjdXJzaXZlX21heBgFIAEoDRIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gBiAEBQg4KDHByZWNvbmRpdGlvbkIKCghfb3B0aW9ucyJKCg5EZWxldGVSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEg8KB2RlbGV0ZWQYAiABKA0iuAEKE0xpc3RDaGlsZHJlblJlcXVlc3QSDAoEcGF0aBgBIAEoCRINCgVhZnRlchgCIAEoCRINCgVsaW1pdBgDIAEoDRIRCgl3aXRoX3N0YXQYBCABKAgSEQoJd2l0aF9kYXRhGAUgASgIEhEKCWNvbnRlbmRlchgGIAEoCRIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gAiAEBQgoKCF9vcHRpb25zIpIBChRMaXN0Q2hpbGRyZW5SZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEiMKCGNoaWxkcmVuGAIgAygLMhEucXVvcmF0ZS52MS5DaGlsZBIeCgRzdGF0GAMgASgLMhAucXVvcmF0ZS52MS5TdGF0EgwKBG1vcmUYBCABKAgiXwoFQ2hpbGQSDAoEbmFtZRgBIAEoCRIjCgRzdGF0GAIgASgLMhAucXVvcmF0ZS52MS5TdGF0SACIAQESEQoEZGF0YRgDIAEoDEgBiAEBQgcKBV9zdGF0QgcKBV9kYXRhIusBChFTdHJlYW1UcmVlUmVxdWVzdBIMCgRwYXRoGAEgASgJEhEKCXdpdGhfZGF0YRgCIAEoCBIQCgh3aXRoX2FjbBgDIAEoCBIWCglkZXB0aF9tYXgYBCABKA1IAYgBARIQCghmb3JfY29weRgFIAEoCBIRCgdhdF96eGlkGAYgASgESAASFAoKYXRfdGltZV9tcxgHIAEoA0gAEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSAKIAQFCBAoCYXRCDAoKX2RlcHRoX21heEIKCghfb3B0aW9ucyKfAQoSU3RyZWFtVHJlZVJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISDAoEenhpZBgCIAEoBBIjCgVub2RlcxgDIAMoCzIULnF1b3JhdGUudjEuVHJlZU5vZGUSEQoHYXRfenhpZBgEIAEoBEgAEhQKCmF0X3RpbWVfbXMYBSABKANIAEIECgJhdCK1AQoIVHJlZU5vZGUSDAoEcGF0aBgBIAEoCRIeCgRzdGF0GAIgASgLMhAucXVvcmF0ZS52MS5TdGF0EhEKBGRhdGEYAyABKAxIAIgBARIhCgNhY2wYBCABKAsyDy5xdW9yYXRlLnYxLkFjbEgBiAEBEiQKBG1vZGUYBSABKA4yFi5xdW9yYXRlLnYxLkNyZWF0ZU1vZGUSDgoGdHRsX21zGAYgASgEQgcKBV9kYXRhQgYKBF9hY2witgEKDVNlYXJjaFJlcXVlc3QSDAoEcGF0aBgBIAEoCRIMCgR0ZXh0GAIgASgJEigKBnRhcmdldBgDIAEoDjIYLnF1b3JhdGUudjEuU2VhcmNoVGFyZ2V0EhIKCm1hdGNoX2Nhc2UYBCABKAgSDQoFbGltaXQYBSABKA0SMAoHb3B0aW9ucxgPIAEoCzIaLnF1b3JhdGUudjEuUmVxdWVzdE9wdGlvbnNIAIgBAUIKCghfb3B0aW9ucyKYAQoOU2VhcmNoUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIMCgR6eGlkGAIgASgEEigKB21hdGNoZXMYAyADKAsyFy5xdW9yYXRlLnYxLlNlYXJjaE1hdGNoEhEKCXRydW5jYXRlZBgEIAEoCBISCgp1bnJlYWRhYmxlGAUgASgEIoYBCgtTZWFyY2hNYXRjaBIMCgRwYXRoGAEgASgJEh4KBHN0YXQYAiABKAsyEC5xdW9yYXRlLnYxLlN0YXQSDwoHaW5fbmFtZRgDIAEoCBIUCgdleGNlcnB0GAQgASgMSACIAQESFgoOZXhjZXJwdF9vZmZzZXQYBSABKA1CCgoIX2V4Y2VycHQiwgEKEkxpc3RDaGFuZ2VzUmVxdWVzdBIMCgRwYXRoGAEgASgJEhgKC2JlZm9yZV96eGlkGAIgASgESACIAQESDQoFbGltaXQYAyABKA0SEQoJcmVjdXJzaXZlGAQgASgIEhQKDGJlZm9yZV9pbmRleBgFIAEoDRIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gBiAEBQg4KDF9iZWZvcmVfenhpZEIKCghfb3B0aW9ucyK2AgoTTGlzdENoYW5nZXNSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEiIKB2NoYW5nZXMYAiADKAsyES5xdW9yYXRlLnYxLkV2ZW50EhIKCnNpbmNlX3p4aWQYAyABKAQSHQoQbmV4dF9iZWZvcmVfenhpZBgEIAEoBEgAiAEBEhkKEW5leHRfYmVmb3JlX2luZGV4GAUgASgNEhEKCXJlY3Vyc2l2ZRgGIAEoCBIQCgh0aW1lc19tcxgHIAMoAxIjCgdhdXRob3JzGAggAygLMhIucXVvcmF0ZS52MS5BdXRob3ISJQoFbW9kZXMYCSADKA4yFi5xdW9yYXRlLnYxLkNyZWF0ZU1vZGVCEwoRX25leHRfYmVmb3JlX3p4aWQiQAoGQXV0aG9yEiQKBGtpbmQYASABKA4yFi5xdW9yYXRlLnYxLkF1dGhvcktpbmQSEAoIaWRlbnRpdHkYAiABKAkiWwoNR2V0QWNsUmVxdWVzdBIMCgRwYXRoGAEgASgJEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSACIAQFCCgoIX29wdGlvbnMidwoOR2V0QWNsUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIcCgNhY2wYAiABKAsyDy5xdW9yYXRlLnYxLkFjbBIeCgRzdGF0GAMgASgLMhAucXVvcmF0ZS52MS5TdGF0Iq4BCg1TZXRBY2xSZXF1ZXN0EgwKBHBhdGgYASABKAkSHAoDYWNsGAIgASgLMg8ucXVvcmF0ZS52MS5BY2wSEgoIYXZlcnNpb24YAyABKAVIABIPCgVtenhpZBgEIAEoBEgAEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSAGIAQFCDgoMcHJlY29uZGl0aW9uQgoKCF9vcHRpb25zIlkKDlNldEFjbFJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISHgoEc3RhdBgCIAEoCzIQLnF1b3JhdGUudjEuU3RhdCJmCgxDaGVja1JlcXVlc3QSDAoEcGF0aBgBIAEoCRIRCgd2ZXJzaW9uGAIgASgFSAASDwoFbXp4aWQYAyABKARIABIUCgpub3RfZXhpc3RzGAQgASgISABCDgoMcHJlY29uZGl0aW9uIg8KDUNoZWNrUmVzcG9uc2UifAoMTXVsdGlSZXF1ZXN0Ei4KCm9wZXJhdGlvbnMYASADKAsyGi5xdW9yYXRlLnYxLk11bHRpT3BlcmF0aW9uEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSACIAQFCCgoIX29wdGlvbnMigAIKDk11bHRpT3BlcmF0aW9uEisKBmNyZWF0ZRgBIAEoCzIZLnF1b3JhdGUudjEuQ3JlYXRlUmVxdWVzdEgAEisKBmRlbGV0ZRgCIAEoCzIZLnF1b3JhdGUudjEuRGVsZXRlUmVxdWVzdEgAEi4KCHNldF9kYXRhGAMgASgLMhoucXVvcmF0ZS52MS5TZXREYXRhUmVxdWVzdEgAEiwKB3NldF9hY2wYBCABKAsyGS5xdW9yYXRlLnYxLlNldEFjbFJlcXVlc3RIABIpCgVjaGVjaxgFIAEoCzIYLnF1b3JhdGUudjEuQ2hlY2tSZXF1ZXN0SABCCwoJb3BlcmF0aW9uInUKDU11bHRpUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIRCgljb21taXR0ZWQYAiABKAgSKAoHcmVzdWx0cxgDIAMoCzIXLnF1b3JhdGUudjEuTXVsdGlSZXN1bHQi4wMKC011bHRpUmVzdWx0EiwKBmNyZWF0ZRgBIAEoCzIaLnF1b3JhdGUudjEuQ3JlYXRlUmVzcG9uc2VIABIsCgZkZWxldGUYAiABKAsyGi5xdW9yYXRlLnYxLkRlbGV0ZVJlc3BvbnNlSAASLwoIc2V0X2RhdGEYAyABKAsyGy5xdW9yYXRlLnYxLlNldERhdGFSZXNwb25zZUgAEi0KB3NldF9hY2wYBCABKAsyGi5xdW9yYXRlLnYxLlNldEFjbFJlc3BvbnNlSAASKgoFY2hlY2sYBSABKAsyGS5xdW9yYXRlLnYxLkNoZWNrUmVzcG9uc2VIABImCgNnZXQYBiABKAsyFy5xdW9yYXRlLnYxLkdldFJlc3BvbnNlSAASLAoGZXhpc3RzGAcgASgLMhoucXVvcmF0ZS52MS5FeGlzdHNSZXNwb25zZUgAEjkKDWxpc3RfY2hpbGRyZW4YCCABKAsyIC5xdW9yYXRlLnYxLkxpc3RDaGlsZHJlblJlc3BvbnNlSAASLQoHZ2V0X2FjbBgJIAEoCzIaLnF1b3JhdGUudjEuR2V0QWNsUmVzcG9uc2VIABIiCgVlcnJvchgPIAEoCzIRLnF1b3JhdGUudjEuRXJyb3JIAEIICgZyZXN1bHQifwoQTXVsdGlSZWFkUmVxdWVzdBItCgpvcGVyYXRpb25zGAEgAygLMhkucXVvcmF0ZS52MS5SZWFkT3BlcmF0aW9uEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSACIAQFCCgoIX29wdGlvbnMi2AEKDVJlYWRPcGVyYXRpb24SJQoDZ2V0GAEgASgLMhYucXVvcmF0ZS52MS5HZXRSZXF1ZXN0SAASKwoGZXhpc3RzGAIgASgLMhkucXVvcmF0ZS52MS5FeGlzdHNSZXF1ZXN0SAASOAoNbGlzdF9jaGlsZHJlbhgDIAEoCzIfLnF1b3JhdGUudjEuTGlzdENoaWxkcmVuUmVxdWVzdEgAEiwKB2dldF9hY2wYBCABKAsyGS5xdW9yYXRlLnYxLkdldEFjbFJlcXVlc3RIAEILCglvcGVyYXRpb24iZgoRTXVsdGlSZWFkUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIoCgdyZXN1bHRzGAIgAygLMhcucXVvcmF0ZS52MS5NdWx0aVJlc3VsdCJLCgtTeW5jUmVxdWVzdBIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gAiAEBQgoKCF9vcHRpb25zIjcKDFN5bmNSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyImQKFEdldEVwaGVtZXJhbHNSZXF1ZXN0Eg4KBnByZWZpeBgBIAEoCRIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gAiAEBQgoKCF9vcHRpb25zIk8KFUdldEVwaGVtZXJhbHNSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEg0KBXBhdGhzGAIgAygJImAKEkNoZWNrQWNjZXNzUmVxdWVzdBIMCgRwYXRoGAEgASgJEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSACIAQFCCgoIX29wdGlvbnMidAoTQ2hlY2tBY2Nlc3NSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEg0KBXBlcm1zGAIgASgNEiUKB2VudHJpZXMYAyADKAsyFC5xdW9yYXRlLnYxLkFjbEVudHJ5InYKFEV4cGxhaW5BY2Nlc3NSZXF1ZXN0EgwKBHBhdGgYASABKAkSEgoKaWRlbnRpdGllcxgCIAMoCRIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gAiAEBQgoKCF9vcHRpb25zItgBChVFeHBsYWluQWNjZXNzUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchISCgppZGVudGl0aWVzGAIgAygJEg4KBnRlbmFudBgDIAEoCRIOCgZzY29wZXMYBCADKAkSEgoKb3duX3Njb3BlcxgFIAMoCRInCgZncmFudHMYBiADKAsyFy5xdW9yYXRlLnYxLkNhbGxlckdyYW50EiUKCHZlcmRpY3RzGAcgAygLMhMucXVvcmF0ZS52MS5WZXJkaWN0IlkKC0NhbGxlckdyYW50EgoKAnRvGAEgASgJEg4KBnNjb3BlcxgCIAMoCRITCgZ0ZW5hbnQYAyABKAlIAIgBARIOCgZjb3VudHMYBCABKAhCCQoHX3RlbmFudCI2CgdWZXJkaWN0Eg4KBmFjdGlvbhgBIAEoCRIOCgZyZXN1bHQYAiABKAkSCwoDd2h5GAMgASgJImUKF0NvdW50RGVzY2VuZGFudHNSZXF1ZXN0EgwKBHBhdGgYASABKAkSMAoHb3B0aW9ucxgPIAEoCzIaLnF1b3JhdGUudjEuUmVxdWVzdE9wdGlvbnNIAIgBAUIKCghfb3B0aW9ucyJSChhDb3VudERlc2NlbmRhbnRzUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchINCgVjb3VudBgCIAEoBCJrCg5HZXRTaXplUmVxdWVzdBIMCgRwYXRoGAEgASgJEg0KBWxpbWl0GAIgASgNEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSACIAQFCCgoIX29wdGlvbnMilwEKD0dldFNpemVSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEh8KBXRvdGFsGAIgASgLMhAucXVvcmF0ZS52MS5TaXplEhIKCnVucmVhZGFibGUYAyABKAQSJgoHYmlnZ2VzdBgEIAMoCzIVLnF1b3JhdGUudjEuQ2hpbGRTaXplIkAKBFNpemUSDgoGem5vZGVzGAEgASgEEhIKCmRhdGFfYnl0ZXMYAiABKAQSFAoMbWVtb3J5X2J5dGVzGAMgASgEIl8KCUNoaWxkU2l6ZRIMCgRwYXRoGAEgASgJEh4KBHNpemUYAiABKAsyEC5xdW9yYXRlLnYxLlNpemUSFgoJbW9zdGx5X2luGAMgASgJSACIAQFCDAoKX21vc3RseV9pbipeCgxTZWFyY2hUYXJnZXQSHQoZU0VBUkNIX1RBUkdFVF9VTlNQRUNJRklFRBAAEhcKE1NFQVJDSF9UQVJHRVRfTkFNRVMQARIWChJTRUFSQ0hfVEFSR0VUX0RBVEEQAiqqAQoKQXV0aG9yS2luZBIbChdBVVRIT1JfS0lORF9VTlNQRUNJRklFRBAAEhgKFEFVVEhPUl9LSU5EX1ZFUklGSUVEEAESGgoWQVVUSE9SX0tJTkRfVU5WRVJJRklFRBACEhkKFUFVVEhPUl9LSU5EX0FOT05ZTU9VUxADEhYKEkFVVEhPUl9LSU5EX0VYUElSWRAEEhYKEkFVVEhPUl9LSU5EX1NFUlZFUhAFMuYKCgxabm9kZVNlcnZpY2USPwoGQ3JlYXRlEhkucXVvcmF0ZS52MS5DcmVhdGVSZXF1ZXN0GhoucXVvcmF0ZS52MS5DcmVhdGVSZXNwb25zZRI2CgNHZXQSFi5xdW9yYXRlLnYxLkdldFJlcXVlc3QaFy5xdW9yYXRlLnYxLkdldFJlc3BvbnNlEj8KBkV4aXN0cxIZLnF1b3JhdGUudjEuRXhpc3RzUmVxdWVzdBoaLnF1b3JhdGUudjEuRXhpc3RzUmVzcG9uc2USQgoHU2V0RGF0YRIaLnF1b3JhdGUudjEuU2V0RGF0YVJlcXVlc3QaGy5xdW9yYXRlLnYxLlNldERhdGFSZXNwb25zZRI/CgZEZWxldGUSGS5xdW9yYXRlLnYxLkRlbGV0ZVJlcXVlc3QaGi5xdW9yYXRlLnYxLkRlbGV0ZVJlc3BvbnNlElEKDExpc3RDaGlsZHJlbhIfLnF1b3JhdGUudjEuTGlzdENoaWxkcmVuUmVxdWVzdBogLnF1b3JhdGUudjEuTGlzdENoaWxkcmVuUmVzcG9uc2USTQoKU3RyZWFtVHJlZRIdLnF1b3JhdGUudjEuU3RyZWFtVHJlZVJlcXVlc3QaHi5xdW9yYXRlLnYxLlN0cmVhbVRyZWVSZXNwb25zZTABEkEKBlNlYXJjaBIZLnF1b3JhdGUudjEuU2VhcmNoUmVxdWVzdBoaLnF1b3JhdGUudjEuU2VhcmNoUmVzcG9uc2UwARJOCgtMaXN0Q2hhbmdlcxIeLnF1b3JhdGUudjEuTGlzdENoYW5nZXNSZXF1ZXN0Gh8ucXVvcmF0ZS52MS5MaXN0Q2hhbmdlc1Jlc3BvbnNlEj8KBkdldEFjbBIZLnF1b3JhdGUudjEuR2V0QWNsUmVxdWVzdBoaLnF1b3JhdGUudjEuR2V0QWNsUmVzcG9uc2USPwoGU2V0QWNsEhkucXVvcmF0ZS52MS5TZXRBY2xSZXF1ZXN0GhoucXVvcmF0ZS52MS5TZXRBY2xSZXNwb25zZRI8CgVNdWx0aRIYLnF1b3JhdGUudjEuTXVsdGlSZXF1ZXN0GhkucXVvcmF0ZS52MS5NdWx0aVJlc3BvbnNlEkgKCU11bHRpUmVhZBIcLnF1b3JhdGUudjEuTXVsdGlSZWFkUmVxdWVzdBodLnF1b3JhdGUudjEuTXVsdGlSZWFkUmVzcG9uc2USOQoEU3luYxIXLnF1b3JhdGUudjEuU3luY1JlcXVlc3QaGC5xdW9yYXRlLnYxLlN5bmNSZXNwb25zZRJUCg1HZXRFcGhlbWVyYWxzEiAucXVvcmF0ZS52MS5HZXRFcGhlbWVyYWxzUmVxdWVzdBohLnF1b3JhdGUudjEuR2V0RXBoZW1lcmFsc1Jlc3BvbnNlEk4KC0NoZWNrQWNjZXNzEh4ucXVvcmF0ZS52MS5DaGVja0FjY2Vzc1JlcXVlc3QaHy5xdW9yYXRlLnYxLkNoZWNrQWNjZXNzUmVzcG9uc2USVAoNRXhwbGFpbkFjY2VzcxIgLnF1b3JhdGUudjEuRXhwbGFpbkFjY2Vzc1JlcXVlc3QaIS5xdW9yYXRlLnYxLkV4cGxhaW5BY2Nlc3NSZXNwb25zZRJdChBDb3VudERlc2NlbmRhbnRzEiMucXVvcmF0ZS52MS5Db3VudERlc2NlbmRhbnRzUmVxdWVzdBokLnF1b3JhdGUudjEuQ291bnREZXNjZW5kYW50c1Jlc3BvbnNlEkIKB0dldFNpemUSGi5xdW9yYXRlLnYxLkdldFNpemVSZXF1ZXN0GhsucXVvcmF0ZS52MS5HZXRTaXplUmVzcG9uc2VCMVovZ2l0aHViLmNvbS9xdW9yYXRlL3F1b3JhdGUvY2xpZW50cy9nby9xdW9yYXRlcGJiBnByb3RvMw", [file_quorate_v1_common, file_quorate_v1_watch]);
+  fileDesc("ChZxdW9yYXRlL3YxL3pub2RlLnByb3RvEgpxdW9yYXRlLnYxIoQCCg1DcmVhdGVSZXF1ZXN0EgwKBHBhdGgYASABKAkSEQoEZGF0YRgCIAEoDEgAiAEBEiQKBG1vZGUYAyABKA4yFi5xdW9yYXRlLnYxLkNyZWF0ZU1vZGUSDgoGdHRsX21zGAQgASgEEiEKA2FjbBgFIAEoCzIPLnF1b3JhdGUudjEuQWNsSAGIAQESFgoOY3JlYXRlX3BhcmVudHMYBiABKAgSEgoKa2VlcF92YWx1ZRgHIAEoCBIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gCiAEBQgcKBV9kYXRhQgYKBF9hY2xCCgoIX29wdGlvbnMiZwoOQ3JlYXRlUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIMCgRwYXRoGAIgASgJEh4KBHN0YXQYAyABKAsyEC5xdW9yYXRlLnYxLlN0YXQiWAoKR2V0UmVxdWVzdBIMCgRwYXRoGAEgASgJEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSACIAQFCCgoIX29wdGlvbnMicgoLR2V0UmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIRCgRkYXRhGAIgASgMSACIAQESHgoEc3RhdBgDIAEoCzIQLnF1b3JhdGUudjEuU3RhdEIHCgVfZGF0YSJbCg1FeGlzdHNSZXF1ZXN0EgwKBHBhdGgYASABKAkSMAoHb3B0aW9ucxgPIAEoCzIaLnF1b3JhdGUudjEuUmVxdWVzdE9wdGlvbnNIAIgBAUIKCghfb3B0aW9ucyJnCg5FeGlzdHNSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEiMKBHN0YXQYAiABKAsyEC5xdW9yYXRlLnYxLlN0YXRIAIgBAUIHCgVfc3RhdCLnAQoOU2V0RGF0YVJlcXVlc3QSDAoEcGF0aBgBIAEoCRIRCgRkYXRhGAIgASgMSAGIAQESEQoHdmVyc2lvbhgDIAEoBUgAEg8KBW16eGlkGAQgASgESAASDgoGdXBzZXJ0GAUgASgIEiEKA2FjbBgGIAEoCzIPLnF1b3JhdGUudjEuQWNsSAKIAQESMAoHb3B0aW9ucxgPIAEoCzIaLnF1b3JhdGUudjEuUmVxdWVzdE9wdGlvbnNIA4gBAUIOCgxwcmVjb25kaXRpb25CBwoFX2RhdGFCBgoEX2FjbEIKCghfb3B0aW9ucyJrCg9TZXREYXRhUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIeCgRzdGF0GAIgASgLMhAucXVvcmF0ZS52MS5TdGF0Eg8KB2NyZWF0ZWQYAyABKAgiuQEKDURlbGV0ZVJlcXVlc3QSDAoEcGF0aBgBIAEoCRIRCgd2ZXJzaW9uGAIgASgFSAASDwoFbXp4aWQYAyABKARIABIRCglyZWN1cnNpdmUYBCABKAgSFQoNcmVjdXJzaXZlX21heBgFIAEoDRIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gBiAEBQg4KDHByZWNvbmRpdGlvbkIKCghfb3B0aW9ucyJKCg5EZWxldGVSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEg8KB2RlbGV0ZWQYAiABKA0iuAEKE0xpc3RDaGlsZHJlblJlcXVlc3QSDAoEcGF0aBgBIAEoCRINCgVhZnRlchgCIAEoCRINCgVsaW1pdBgDIAEoDRIRCgl3aXRoX3N0YXQYBCABKAgSEQoJd2l0aF9kYXRhGAUgASgIEhEKCWNvbnRlbmRlchgGIAEoCRIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gAiAEBQgoKCF9vcHRpb25zIpIBChRMaXN0Q2hpbGRyZW5SZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEiMKCGNoaWxkcmVuGAIgAygLMhEucXVvcmF0ZS52MS5DaGlsZBIeCgRzdGF0GAMgASgLMhAucXVvcmF0ZS52MS5TdGF0EgwKBG1vcmUYBCABKAgiXwoFQ2hpbGQSDAoEbmFtZRgBIAEoCRIjCgRzdGF0GAIgASgLMhAucXVvcmF0ZS52MS5TdGF0SACIAQESEQoEZGF0YRgDIAEoDEgBiAEBQgcKBV9zdGF0QgcKBV9kYXRhIv4BChFTdHJlYW1UcmVlUmVxdWVzdBIMCgRwYXRoGAEgASgJEhEKCXdpdGhfZGF0YRgCIAEoCBIQCgh3aXRoX2FjbBgDIAEoCBIWCglkZXB0aF9tYXgYBCABKA1IAYgBARIQCghmb3JfY29weRgFIAEoCBIRCgdhdF96eGlkGAYgASgESAASFAoKYXRfdGltZV9tcxgHIAEoA0gAEhEKCWZyb21fZGlzaxgIIAEoCBIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gCiAEBQgQKAmF0QgwKCl9kZXB0aF9tYXhCCgoIX29wdGlvbnMiygEKElN0cmVhbVRyZWVSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEgwKBHp4aWQYAiABKAQSIwoFbm9kZXMYAyADKAsyFC5xdW9yYXRlLnYxLlRyZWVOb2RlEhEKB2F0X3p4aWQYBCABKARIABIUCgphdF90aW1lX21zGAUgASgDSAASKQoIcHJvZ3Jlc3MYBiABKAsyFy5xdW9yYXRlLnYxLkxvZ1Byb2dyZXNzQgQKAmF0Ii4KC0xvZ1Byb2dyZXNzEg4KBnF1ZXVlZBgBIAEoCBIPCgdwZXJjZW50GAIgASgNIrUBCghUcmVlTm9kZRIMCgRwYXRoGAEgASgJEh4KBHN0YXQYAiABKAsyEC5xdW9yYXRlLnYxLlN0YXQSEQoEZGF0YRgDIAEoDEgAiAEBEiEKA2FjbBgEIAEoCzIPLnF1b3JhdGUudjEuQWNsSAGIAQESJAoEbW9kZRgFIAEoDjIWLnF1b3JhdGUudjEuQ3JlYXRlTW9kZRIOCgZ0dGxfbXMYBiABKARCBwoFX2RhdGFCBgoEX2FjbCK2AQoNU2VhcmNoUmVxdWVzdBIMCgRwYXRoGAEgASgJEgwKBHRleHQYAiABKAkSKAoGdGFyZ2V0GAMgASgOMhgucXVvcmF0ZS52MS5TZWFyY2hUYXJnZXQSEgoKbWF0Y2hfY2FzZRgEIAEoCBINCgVsaW1pdBgFIAEoDRIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gAiAEBQgoKCF9vcHRpb25zIpgBCg5TZWFyY2hSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEgwKBHp4aWQYAiABKAQSKAoHbWF0Y2hlcxgDIAMoCzIXLnF1b3JhdGUudjEuU2VhcmNoTWF0Y2gSEQoJdHJ1bmNhdGVkGAQgASgIEhIKCnVucmVhZGFibGUYBSABKAQihgEKC1NlYXJjaE1hdGNoEgwKBHBhdGgYASABKAkSHgoEc3RhdBgCIAEoCzIQLnF1b3JhdGUudjEuU3RhdBIPCgdpbl9uYW1lGAMgASgIEhQKB2V4Y2VycHQYBCABKAxIAIgBARIWCg5leGNlcnB0X29mZnNldBgFIAEoDUIKCghfZXhjZXJwdCLCAQoSTGlzdENoYW5nZXNSZXF1ZXN0EgwKBHBhdGgYASABKAkSGAoLYmVmb3JlX3p4aWQYAiABKARIAIgBARINCgVsaW1pdBgDIAEoDRIRCglyZWN1cnNpdmUYBCABKAgSFAoMYmVmb3JlX2luZGV4GAUgASgNEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSAGIAQFCDgoMX2JlZm9yZV96eGlkQgoKCF9vcHRpb25zIpsDChNMaXN0Q2hhbmdlc1Jlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISIgoHY2hhbmdlcxgCIAMoCzIRLnF1b3JhdGUudjEuRXZlbnQSEgoKc2luY2VfenhpZBgDIAEoBBIdChBuZXh0X2JlZm9yZV96eGlkGAQgASgESACIAQESGQoRbmV4dF9iZWZvcmVfaW5kZXgYBSABKA0SEQoJcmVjdXJzaXZlGAYgASgIEhAKCHRpbWVzX21zGAcgAygDEiMKB2F1dGhvcnMYCCADKAsyEi5xdW9yYXRlLnYxLkF1dGhvchIlCgVtb2RlcxgJIAMoDjIWLnF1b3JhdGUudjEuQ3JlYXRlTW9kZRIaCg1zaW5jZV90aW1lX21zGAogASgDSAGIAQESHAoUbWF5X2NvbnRpbnVlX29uX2Rpc2sYCyABKAgSFwoPcmVhY2hlc19vdXRzaWRlGAwgAygIQhMKEV9uZXh0X2JlZm9yZV96eGlkQhAKDl9zaW5jZV90aW1lX21zIo8CChRTdHJlYW1DaGFuZ2VzUmVxdWVzdBIMCgRwYXRoGAEgASgJEhgKC2JlZm9yZV96eGlkGAIgASgESAGIAQESDQoFbGltaXQYAyABKA0SEQoJcmVjdXJzaXZlGAQgASgIEhQKDGJlZm9yZV9pbmRleBgFIAEoDRIUCgpzaW5jZV96eGlkGAYgASgESAASFwoNc2luY2VfdGltZV9tcxgHIAEoA0gAEhEKCWZyb21fZGlzaxgIIAEoCBIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gCiAEBQgcKBXNpbmNlQg4KDF9iZWZvcmVfenhpZEIKCghfb3B0aW9ucyKaAQoVU3RyZWFtQ2hhbmdlc1Jlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISLQoEcGFnZRgCIAEoCzIfLnF1b3JhdGUudjEuTGlzdENoYW5nZXNSZXNwb25zZRIpCghwcm9ncmVzcxgDIAEoCzIXLnF1b3JhdGUudjEuTG9nUHJvZ3Jlc3MiQAoGQXV0aG9yEiQKBGtpbmQYASABKA4yFi5xdW9yYXRlLnYxLkF1dGhvcktpbmQSEAoIaWRlbnRpdHkYAiABKAkiWwoNR2V0QWNsUmVxdWVzdBIMCgRwYXRoGAEgASgJEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSACIAQFCCgoIX29wdGlvbnMidwoOR2V0QWNsUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIcCgNhY2wYAiABKAsyDy5xdW9yYXRlLnYxLkFjbBIeCgRzdGF0GAMgASgLMhAucXVvcmF0ZS52MS5TdGF0Iq4BCg1TZXRBY2xSZXF1ZXN0EgwKBHBhdGgYASABKAkSHAoDYWNsGAIgASgLMg8ucXVvcmF0ZS52MS5BY2wSEgoIYXZlcnNpb24YAyABKAVIABIPCgVtenhpZBgEIAEoBEgAEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSAGIAQFCDgoMcHJlY29uZGl0aW9uQgoKCF9vcHRpb25zIlkKDlNldEFjbFJlc3BvbnNlEicKBmhlYWRlchgBIAEoCzIXLnF1b3JhdGUudjEuUmVwbHlIZWFkZXISHgoEc3RhdBgCIAEoCzIQLnF1b3JhdGUudjEuU3RhdCJmCgxDaGVja1JlcXVlc3QSDAoEcGF0aBgBIAEoCRIRCgd2ZXJzaW9uGAIgASgFSAASDwoFbXp4aWQYAyABKARIABIUCgpub3RfZXhpc3RzGAQgASgISABCDgoMcHJlY29uZGl0aW9uIg8KDUNoZWNrUmVzcG9uc2UifAoMTXVsdGlSZXF1ZXN0Ei4KCm9wZXJhdGlvbnMYASADKAsyGi5xdW9yYXRlLnYxLk11bHRpT3BlcmF0aW9uEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSACIAQFCCgoIX29wdGlvbnMigAIKDk11bHRpT3BlcmF0aW9uEisKBmNyZWF0ZRgBIAEoCzIZLnF1b3JhdGUudjEuQ3JlYXRlUmVxdWVzdEgAEisKBmRlbGV0ZRgCIAEoCzIZLnF1b3JhdGUudjEuRGVsZXRlUmVxdWVzdEgAEi4KCHNldF9kYXRhGAMgASgLMhoucXVvcmF0ZS52MS5TZXREYXRhUmVxdWVzdEgAEiwKB3NldF9hY2wYBCABKAsyGS5xdW9yYXRlLnYxLlNldEFjbFJlcXVlc3RIABIpCgVjaGVjaxgFIAEoCzIYLnF1b3JhdGUudjEuQ2hlY2tSZXF1ZXN0SABCCwoJb3BlcmF0aW9uInUKDU11bHRpUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIRCgljb21taXR0ZWQYAiABKAgSKAoHcmVzdWx0cxgDIAMoCzIXLnF1b3JhdGUudjEuTXVsdGlSZXN1bHQi4wMKC011bHRpUmVzdWx0EiwKBmNyZWF0ZRgBIAEoCzIaLnF1b3JhdGUudjEuQ3JlYXRlUmVzcG9uc2VIABIsCgZkZWxldGUYAiABKAsyGi5xdW9yYXRlLnYxLkRlbGV0ZVJlc3BvbnNlSAASLwoIc2V0X2RhdGEYAyABKAsyGy5xdW9yYXRlLnYxLlNldERhdGFSZXNwb25zZUgAEi0KB3NldF9hY2wYBCABKAsyGi5xdW9yYXRlLnYxLlNldEFjbFJlc3BvbnNlSAASKgoFY2hlY2sYBSABKAsyGS5xdW9yYXRlLnYxLkNoZWNrUmVzcG9uc2VIABImCgNnZXQYBiABKAsyFy5xdW9yYXRlLnYxLkdldFJlc3BvbnNlSAASLAoGZXhpc3RzGAcgASgLMhoucXVvcmF0ZS52MS5FeGlzdHNSZXNwb25zZUgAEjkKDWxpc3RfY2hpbGRyZW4YCCABKAsyIC5xdW9yYXRlLnYxLkxpc3RDaGlsZHJlblJlc3BvbnNlSAASLQoHZ2V0X2FjbBgJIAEoCzIaLnF1b3JhdGUudjEuR2V0QWNsUmVzcG9uc2VIABIiCgVlcnJvchgPIAEoCzIRLnF1b3JhdGUudjEuRXJyb3JIAEIICgZyZXN1bHQifwoQTXVsdGlSZWFkUmVxdWVzdBItCgpvcGVyYXRpb25zGAEgAygLMhkucXVvcmF0ZS52MS5SZWFkT3BlcmF0aW9uEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSACIAQFCCgoIX29wdGlvbnMi2AEKDVJlYWRPcGVyYXRpb24SJQoDZ2V0GAEgASgLMhYucXVvcmF0ZS52MS5HZXRSZXF1ZXN0SAASKwoGZXhpc3RzGAIgASgLMhkucXVvcmF0ZS52MS5FeGlzdHNSZXF1ZXN0SAASOAoNbGlzdF9jaGlsZHJlbhgDIAEoCzIfLnF1b3JhdGUudjEuTGlzdENoaWxkcmVuUmVxdWVzdEgAEiwKB2dldF9hY2wYBCABKAsyGS5xdW9yYXRlLnYxLkdldEFjbFJlcXVlc3RIAEILCglvcGVyYXRpb24iZgoRTXVsdGlSZWFkUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchIoCgdyZXN1bHRzGAIgAygLMhcucXVvcmF0ZS52MS5NdWx0aVJlc3VsdCJLCgtTeW5jUmVxdWVzdBIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gAiAEBQgoKCF9vcHRpb25zIjcKDFN5bmNSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyImQKFEdldEVwaGVtZXJhbHNSZXF1ZXN0Eg4KBnByZWZpeBgBIAEoCRIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gAiAEBQgoKCF9vcHRpb25zIk8KFUdldEVwaGVtZXJhbHNSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEg0KBXBhdGhzGAIgAygJImAKEkNoZWNrQWNjZXNzUmVxdWVzdBIMCgRwYXRoGAEgASgJEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSACIAQFCCgoIX29wdGlvbnMidAoTQ2hlY2tBY2Nlc3NSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEg0KBXBlcm1zGAIgASgNEiUKB2VudHJpZXMYAyADKAsyFC5xdW9yYXRlLnYxLkFjbEVudHJ5InYKFEV4cGxhaW5BY2Nlc3NSZXF1ZXN0EgwKBHBhdGgYASABKAkSEgoKaWRlbnRpdGllcxgCIAMoCRIwCgdvcHRpb25zGA8gASgLMhoucXVvcmF0ZS52MS5SZXF1ZXN0T3B0aW9uc0gAiAEBQgoKCF9vcHRpb25zItgBChVFeHBsYWluQWNjZXNzUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchISCgppZGVudGl0aWVzGAIgAygJEg4KBnRlbmFudBgDIAEoCRIOCgZzY29wZXMYBCADKAkSEgoKb3duX3Njb3BlcxgFIAMoCRInCgZncmFudHMYBiADKAsyFy5xdW9yYXRlLnYxLkNhbGxlckdyYW50EiUKCHZlcmRpY3RzGAcgAygLMhMucXVvcmF0ZS52MS5WZXJkaWN0IlkKC0NhbGxlckdyYW50EgoKAnRvGAEgASgJEg4KBnNjb3BlcxgCIAMoCRITCgZ0ZW5hbnQYAyABKAlIAIgBARIOCgZjb3VudHMYBCABKAhCCQoHX3RlbmFudCI2CgdWZXJkaWN0Eg4KBmFjdGlvbhgBIAEoCRIOCgZyZXN1bHQYAiABKAkSCwoDd2h5GAMgASgJImUKF0NvdW50RGVzY2VuZGFudHNSZXF1ZXN0EgwKBHBhdGgYASABKAkSMAoHb3B0aW9ucxgPIAEoCzIaLnF1b3JhdGUudjEuUmVxdWVzdE9wdGlvbnNIAIgBAUIKCghfb3B0aW9ucyJSChhDb3VudERlc2NlbmRhbnRzUmVzcG9uc2USJwoGaGVhZGVyGAEgASgLMhcucXVvcmF0ZS52MS5SZXBseUhlYWRlchINCgVjb3VudBgCIAEoBCJrCg5HZXRTaXplUmVxdWVzdBIMCgRwYXRoGAEgASgJEg0KBWxpbWl0GAIgASgNEjAKB29wdGlvbnMYDyABKAsyGi5xdW9yYXRlLnYxLlJlcXVlc3RPcHRpb25zSACIAQFCCgoIX29wdGlvbnMilwEKD0dldFNpemVSZXNwb25zZRInCgZoZWFkZXIYASABKAsyFy5xdW9yYXRlLnYxLlJlcGx5SGVhZGVyEh8KBXRvdGFsGAIgASgLMhAucXVvcmF0ZS52MS5TaXplEhIKCnVucmVhZGFibGUYAyABKAQSJgoHYmlnZ2VzdBgEIAMoCzIVLnF1b3JhdGUudjEuQ2hpbGRTaXplIkAKBFNpemUSDgoGem5vZGVzGAEgASgEEhIKCmRhdGFfYnl0ZXMYAiABKAQSFAoMbWVtb3J5X2J5dGVzGAMgASgEIl8KCUNoaWxkU2l6ZRIMCgRwYXRoGAEgASgJEh4KBHNpemUYAiABKAsyEC5xdW9yYXRlLnYxLlNpemUSFgoJbW9zdGx5X2luGAMgASgJSACIAQFCDAoKX21vc3RseV9pbipeCgxTZWFyY2hUYXJnZXQSHQoZU0VBUkNIX1RBUkdFVF9VTlNQRUNJRklFRBAAEhcKE1NFQVJDSF9UQVJHRVRfTkFNRVMQARIWChJTRUFSQ0hfVEFSR0VUX0RBVEEQAiqqAQoKQXV0aG9yS2luZBIbChdBVVRIT1JfS0lORF9VTlNQRUNJRklFRBAAEhgKFEFVVEhPUl9LSU5EX1ZFUklGSUVEEAESGgoWQVVUSE9SX0tJTkRfVU5WRVJJRklFRBACEhkKFUFVVEhPUl9LSU5EX0FOT05ZTU9VUxADEhYKEkFVVEhPUl9LSU5EX0VYUElSWRAEEhYKEkFVVEhPUl9LSU5EX1NFUlZFUhAFMr4LCgxabm9kZVNlcnZpY2USPwoGQ3JlYXRlEhkucXVvcmF0ZS52MS5DcmVhdGVSZXF1ZXN0GhoucXVvcmF0ZS52MS5DcmVhdGVSZXNwb25zZRI2CgNHZXQSFi5xdW9yYXRlLnYxLkdldFJlcXVlc3QaFy5xdW9yYXRlLnYxLkdldFJlc3BvbnNlEj8KBkV4aXN0cxIZLnF1b3JhdGUudjEuRXhpc3RzUmVxdWVzdBoaLnF1b3JhdGUudjEuRXhpc3RzUmVzcG9uc2USQgoHU2V0RGF0YRIaLnF1b3JhdGUudjEuU2V0RGF0YVJlcXVlc3QaGy5xdW9yYXRlLnYxLlNldERhdGFSZXNwb25zZRI/CgZEZWxldGUSGS5xdW9yYXRlLnYxLkRlbGV0ZVJlcXVlc3QaGi5xdW9yYXRlLnYxLkRlbGV0ZVJlc3BvbnNlElEKDExpc3RDaGlsZHJlbhIfLnF1b3JhdGUudjEuTGlzdENoaWxkcmVuUmVxdWVzdBogLnF1b3JhdGUudjEuTGlzdENoaWxkcmVuUmVzcG9uc2USTQoKU3RyZWFtVHJlZRIdLnF1b3JhdGUudjEuU3RyZWFtVHJlZVJlcXVlc3QaHi5xdW9yYXRlLnYxLlN0cmVhbVRyZWVSZXNwb25zZTABEkEKBlNlYXJjaBIZLnF1b3JhdGUudjEuU2VhcmNoUmVxdWVzdBoaLnF1b3JhdGUudjEuU2VhcmNoUmVzcG9uc2UwARJOCgtMaXN0Q2hhbmdlcxIeLnF1b3JhdGUudjEuTGlzdENoYW5nZXNSZXF1ZXN0Gh8ucXVvcmF0ZS52MS5MaXN0Q2hhbmdlc1Jlc3BvbnNlElYKDVN0cmVhbUNoYW5nZXMSIC5xdW9yYXRlLnYxLlN0cmVhbUNoYW5nZXNSZXF1ZXN0GiEucXVvcmF0ZS52MS5TdHJlYW1DaGFuZ2VzUmVzcG9uc2UwARI/CgZHZXRBY2wSGS5xdW9yYXRlLnYxLkdldEFjbFJlcXVlc3QaGi5xdW9yYXRlLnYxLkdldEFjbFJlc3BvbnNlEj8KBlNldEFjbBIZLnF1b3JhdGUudjEuU2V0QWNsUmVxdWVzdBoaLnF1b3JhdGUudjEuU2V0QWNsUmVzcG9uc2USPAoFTXVsdGkSGC5xdW9yYXRlLnYxLk11bHRpUmVxdWVzdBoZLnF1b3JhdGUudjEuTXVsdGlSZXNwb25zZRJICglNdWx0aVJlYWQSHC5xdW9yYXRlLnYxLk11bHRpUmVhZFJlcXVlc3QaHS5xdW9yYXRlLnYxLk11bHRpUmVhZFJlc3BvbnNlEjkKBFN5bmMSFy5xdW9yYXRlLnYxLlN5bmNSZXF1ZXN0GhgucXVvcmF0ZS52MS5TeW5jUmVzcG9uc2USVAoNR2V0RXBoZW1lcmFscxIgLnF1b3JhdGUudjEuR2V0RXBoZW1lcmFsc1JlcXVlc3QaIS5xdW9yYXRlLnYxLkdldEVwaGVtZXJhbHNSZXNwb25zZRJOCgtDaGVja0FjY2VzcxIeLnF1b3JhdGUudjEuQ2hlY2tBY2Nlc3NSZXF1ZXN0Gh8ucXVvcmF0ZS52MS5DaGVja0FjY2Vzc1Jlc3BvbnNlElQKDUV4cGxhaW5BY2Nlc3MSIC5xdW9yYXRlLnYxLkV4cGxhaW5BY2Nlc3NSZXF1ZXN0GiEucXVvcmF0ZS52MS5FeHBsYWluQWNjZXNzUmVzcG9uc2USXQoQQ291bnREZXNjZW5kYW50cxIjLnF1b3JhdGUudjEuQ291bnREZXNjZW5kYW50c1JlcXVlc3QaJC5xdW9yYXRlLnYxLkNvdW50RGVzY2VuZGFudHNSZXNwb25zZRJCCgdHZXRTaXplEhoucXVvcmF0ZS52MS5HZXRTaXplUmVxdWVzdBobLnF1b3JhdGUudjEuR2V0U2l6ZVJlc3BvbnNlQjFaL2dpdGh1Yi5jb20vcXVvcmF0ZS9xdW9yYXRlL2NsaWVudHMvZ28vcXVvcmF0ZXBiYgZwcm90bzM", [file_quorate_v1_common, file_quorate_v1_watch]);
 
 /**
  * See ZnodeService.Create.
@@ -657,6 +657,14 @@ export type StreamTreeRequest = Message<"quorate.v1.StreamTreeRequest"> & {
   } | { case: undefined; value?: undefined };
 
   /**
+   * If the history in memory does not reach back to `at`, read the state from the log on disk. That takes seconds, and
+   * responses with `progress` come first. Servers up to 0.1.6 ignore this.
+   *
+   * @generated from field: bool from_disk = 8;
+   */
+  fromDisk: boolean;
+
+  /**
    * Default: none.
    *
    * @generated from field: optional quorate.v1.RequestOptions options = 15;
@@ -722,6 +730,13 @@ export type StreamTreeResponse = Message<"quorate.v1.StreamTreeResponse"> & {
     value: bigint;
     case: "atTimeMs";
   } | { case: undefined; value?: undefined };
+
+  /**
+   * Only with `from_disk`: the server is still reading its log. Such a response has neither a zxid nor znodes.
+   *
+   * @generated from field: quorate.v1.LogProgress progress = 6;
+   */
+  progress?: LogProgress | undefined;
 };
 
 /**
@@ -730,6 +745,34 @@ export type StreamTreeResponse = Message<"quorate.v1.StreamTreeResponse"> & {
  */
 export const StreamTreeResponseSchema: GenMessage<StreamTreeResponse> = /*@__PURE__*/
   messageDesc(file_quorate_v1_znode, 14);
+
+/**
+ * How far a server has read its log for a request. It says so several times in a second.
+ *
+ * @generated from message quorate.v1.LogProgress
+ */
+export type LogProgress = Message<"quorate.v1.LogProgress"> & {
+  /**
+   * The server reads its log for one request at a time, and others come first.
+   *
+   * @generated from field: bool queued = 1;
+   */
+  queued: boolean;
+
+  /**
+   * From 0 to 100. It begins at 0 again if the server has to read the log once more.
+   *
+   * @generated from field: uint32 percent = 2;
+   */
+  percent: number;
+};
+
+/**
+ * Describes the message quorate.v1.LogProgress.
+ * Use `create(LogProgressSchema)` to create a new message.
+ */
+export const LogProgressSchema: GenMessage<LogProgress> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_znode, 15);
 
 /**
  * One znode of a streamed tree.
@@ -785,7 +828,7 @@ export type TreeNode = Message<"quorate.v1.TreeNode"> & {
  * Use `create(TreeNodeSchema)` to create a new message.
  */
 export const TreeNodeSchema: GenMessage<TreeNode> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 15);
+  messageDesc(file_quorate_v1_znode, 16);
 
 /**
  * See ZnodeService.Search.
@@ -841,7 +884,7 @@ export type SearchRequest = Message<"quorate.v1.SearchRequest"> & {
  * Use `create(SearchRequestSchema)` to create a new message.
  */
 export const SearchRequestSchema: GenMessage<SearchRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 16);
+  messageDesc(file_quorate_v1_znode, 17);
 
 /**
  * See ZnodeService.Search. The first message comes at once, and may have no matches. An interrupted stream ends with an
@@ -893,7 +936,7 @@ export type SearchResponse = Message<"quorate.v1.SearchResponse"> & {
  * Use `create(SearchResponseSchema)` to create a new message.
  */
 export const SearchResponseSchema: GenMessage<SearchResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 17);
+  messageDesc(file_quorate_v1_znode, 18);
 
 /**
  * A znode that contains the text of a search.
@@ -942,7 +985,7 @@ export type SearchMatch = Message<"quorate.v1.SearchMatch"> & {
  * Use `create(SearchMatchSchema)` to create a new message.
  */
 export const SearchMatchSchema: GenMessage<SearchMatch> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 18);
+  messageDesc(file_quorate_v1_znode, 19);
 
 /**
  * See ZnodeService.ListChanges.
@@ -999,7 +1042,7 @@ export type ListChangesRequest = Message<"quorate.v1.ListChangesRequest"> & {
  * Use `create(ListChangesRequestSchema)` to create a new message.
  */
 export const ListChangesRequestSchema: GenMessage<ListChangesRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 19);
+  messageDesc(file_quorate_v1_znode, 20);
 
 /**
  * See ZnodeService.ListChanges.
@@ -1072,6 +1115,29 @@ export type ListChangesResponse = Message<"quorate.v1.ListChangesResponse"> & {
    * @generated from field: repeated quorate.v1.CreateMode modes = 9;
    */
   modes: CreateMode[];
+
+  /**
+   * About the time of the txn `since_zxid`, in milliseconds since the Unix epoch; 0 if there is none. Servers up to
+   * 0.1.6 send none.
+   *
+   * @generated from field: optional int64 since_time_ms = 10;
+   */
+  sinceTimeMs?: bigint | undefined;
+
+  /**
+   * The history in memory ends at `since_zxid`, but StreamChanges may find earlier changes on disk.
+   *
+   * @generated from field: bool may_continue_on_disk = 11;
+   */
+  mayContinueOnDisk: boolean;
+
+  /**
+   * For each of `changes`, whether its txn has also changed znodes that are not at or below `path`. Servers up to 0.1.6
+   * send none.
+   *
+   * @generated from field: repeated bool reaches_outside = 12;
+   */
+  reachesOutside: boolean[];
 };
 
 /**
@@ -1079,7 +1145,129 @@ export type ListChangesResponse = Message<"quorate.v1.ListChangesResponse"> & {
  * Use `create(ListChangesResponseSchema)` to create a new message.
  */
 export const ListChangesResponseSchema: GenMessage<ListChangesResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 20);
+  messageDesc(file_quorate_v1_znode, 21);
+
+/**
+ * See ZnodeService.StreamChanges.
+ *
+ * @generated from message quorate.v1.StreamChangesRequest
+ */
+export type StreamChangesRequest = Message<"quorate.v1.StreamChangesRequest"> & {
+  /**
+   * The znode; it need not exist.
+   *
+   * @generated from field: string path = 1;
+   */
+  path: string;
+
+  /**
+   * As in ListChangesRequest.
+   *
+   * @generated from field: optional uint64 before_zxid = 2;
+   */
+  beforeZxid?: bigint | undefined;
+
+  /**
+   * The size of each page, as in ListChangesRequest.
+   *
+   * @generated from field: uint32 limit = 3;
+   */
+  limit: number;
+
+  /**
+   * As in ListChangesRequest.
+   *
+   * @generated from field: bool recursive = 4;
+   */
+  recursive: boolean;
+
+  /**
+   * As in ListChangesRequest.
+   *
+   * @generated from field: uint32 before_index = 5;
+   */
+  beforeIndex: number;
+
+  /**
+   * Where the stream ends. A late point lets the server read less of its log. Default: where the history begins.
+   *
+   * @generated from oneof quorate.v1.StreamChangesRequest.since
+   */
+  since: {
+    /**
+     * Stream only the changes after this txn.
+     *
+     * @generated from field: uint64 since_zxid = 6;
+     */
+    value: bigint;
+    case: "sinceZxid";
+  } | {
+    /**
+     * Stream only the changes after this time, in milliseconds since the Unix epoch.
+     *
+     * @generated from field: int64 since_time_ms = 7;
+     */
+    value: bigint;
+    case: "sinceTimeMs";
+  } | { case: undefined; value?: undefined };
+
+  /**
+   * Where the history in memory ends, or lacks the previous data, go on with the log on disk. That takes seconds.
+   *
+   * @generated from field: bool from_disk = 8;
+   */
+  fromDisk: boolean;
+
+  /**
+   * Default: none.
+   *
+   * @generated from field: optional quorate.v1.RequestOptions options = 15;
+   */
+  options?: RequestOptions | undefined;
+};
+
+/**
+ * Describes the message quorate.v1.StreamChangesRequest.
+ * Use `create(StreamChangesRequestSchema)` to create a new message.
+ */
+export const StreamChangesRequestSchema: GenMessage<StreamChangesRequest> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_znode, 22);
+
+/**
+ * See ZnodeService.StreamChanges. It has either a page or the progress.
+ *
+ * @generated from message quorate.v1.StreamChangesResponse
+ */
+export type StreamChangesResponse = Message<"quorate.v1.StreamChangesResponse"> & {
+  /**
+   * The state of the server when it sent this message.
+   *
+   * @generated from field: quorate.v1.ReplyHeader header = 1;
+   */
+  header?: ReplyHeader | undefined;
+
+  /**
+   * Has no header. The last page has no `next_before_zxid`, and its `since_zxid` says how far back the stream is
+   * complete.
+   *
+   * @generated from field: quorate.v1.ListChangesResponse page = 2;
+   */
+  page?: ListChangesResponse | undefined;
+
+  /**
+   * The server is reading its log.
+   *
+   * @generated from field: quorate.v1.LogProgress progress = 3;
+   */
+  progress?: LogProgress | undefined;
+};
+
+/**
+ * Describes the message quorate.v1.StreamChangesResponse.
+ * Use `create(StreamChangesResponseSchema)` to create a new message.
+ */
+export const StreamChangesResponseSchema: GenMessage<StreamChangesResponse> = /*@__PURE__*/
+  messageDesc(file_quorate_v1_znode, 23);
 
 /**
  * Who has made a txn.
@@ -1107,7 +1295,7 @@ export type Author = Message<"quorate.v1.Author"> & {
  * Use `create(AuthorSchema)` to create a new message.
  */
 export const AuthorSchema: GenMessage<Author> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 21);
+  messageDesc(file_quorate_v1_znode, 24);
 
 /**
  * See ZnodeService.GetAcl.
@@ -1135,7 +1323,7 @@ export type GetAclRequest = Message<"quorate.v1.GetAclRequest"> & {
  * Use `create(GetAclRequestSchema)` to create a new message.
  */
 export const GetAclRequestSchema: GenMessage<GetAclRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 22);
+  messageDesc(file_quorate_v1_znode, 25);
 
 /**
  * See ZnodeService.GetAcl.
@@ -1170,7 +1358,7 @@ export type GetAclResponse = Message<"quorate.v1.GetAclResponse"> & {
  * Use `create(GetAclResponseSchema)` to create a new message.
  */
 export const GetAclResponseSchema: GenMessage<GetAclResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 23);
+  messageDesc(file_quorate_v1_znode, 26);
 
 /**
  * See ZnodeService.SetAcl.
@@ -1228,7 +1416,7 @@ export type SetAclRequest = Message<"quorate.v1.SetAclRequest"> & {
  * Use `create(SetAclRequestSchema)` to create a new message.
  */
 export const SetAclRequestSchema: GenMessage<SetAclRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 24);
+  messageDesc(file_quorate_v1_znode, 27);
 
 /**
  * See ZnodeService.SetAcl.
@@ -1256,7 +1444,7 @@ export type SetAclResponse = Message<"quorate.v1.SetAclResponse"> & {
  * Use `create(SetAclResponseSchema)` to create a new message.
  */
 export const SetAclResponseSchema: GenMessage<SetAclResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 25);
+  messageDesc(file_quorate_v1_znode, 28);
 
 /**
  * A condition in a Multi. If the condition does not hold, the Multi is not applied.
@@ -1308,7 +1496,7 @@ export type CheckRequest = Message<"quorate.v1.CheckRequest"> & {
  * Use `create(CheckRequestSchema)` to create a new message.
  */
 export const CheckRequestSchema: GenMessage<CheckRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 26);
+  messageDesc(file_quorate_v1_znode, 29);
 
 /**
  * The result of a condition that holds.
@@ -1323,7 +1511,7 @@ export type CheckResponse = Message<"quorate.v1.CheckResponse"> & {
  * Use `create(CheckResponseSchema)` to create a new message.
  */
 export const CheckResponseSchema: GenMessage<CheckResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 27);
+  messageDesc(file_quorate_v1_znode, 30);
 
 /**
  * See ZnodeService.Multi.
@@ -1351,7 +1539,7 @@ export type MultiRequest = Message<"quorate.v1.MultiRequest"> & {
  * Use `create(MultiRequestSchema)` to create a new message.
  */
 export const MultiRequestSchema: GenMessage<MultiRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 28);
+  messageDesc(file_quorate_v1_znode, 31);
 
 /**
  * One operation of a Multi.
@@ -1412,7 +1600,7 @@ export type MultiOperation = Message<"quorate.v1.MultiOperation"> & {
  * Use `create(MultiOperationSchema)` to create a new message.
  */
 export const MultiOperationSchema: GenMessage<MultiOperation> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 29);
+  messageDesc(file_quorate_v1_znode, 32);
 
 /**
  * See ZnodeService.Multi.
@@ -1447,7 +1635,7 @@ export type MultiResponse = Message<"quorate.v1.MultiResponse"> & {
  * Use `create(MultiResponseSchema)` to create a new message.
  */
 export const MultiResponseSchema: GenMessage<MultiResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 30);
+  messageDesc(file_quorate_v1_znode, 33);
 
 /**
  * The result of one operation of a Multi or a MultiRead.
@@ -1548,7 +1736,7 @@ export type MultiResult = Message<"quorate.v1.MultiResult"> & {
  * Use `create(MultiResultSchema)` to create a new message.
  */
 export const MultiResultSchema: GenMessage<MultiResult> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 31);
+  messageDesc(file_quorate_v1_znode, 34);
 
 /**
  * See ZnodeService.MultiRead.
@@ -1576,7 +1764,7 @@ export type MultiReadRequest = Message<"quorate.v1.MultiReadRequest"> & {
  * Use `create(MultiReadRequestSchema)` to create a new message.
  */
 export const MultiReadRequestSchema: GenMessage<MultiReadRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 32);
+  messageDesc(file_quorate_v1_znode, 35);
 
 /**
  * One read of a MultiRead.
@@ -1629,7 +1817,7 @@ export type ReadOperation = Message<"quorate.v1.ReadOperation"> & {
  * Use `create(ReadOperationSchema)` to create a new message.
  */
 export const ReadOperationSchema: GenMessage<ReadOperation> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 33);
+  messageDesc(file_quorate_v1_znode, 36);
 
 /**
  * See ZnodeService.MultiRead.
@@ -1657,7 +1845,7 @@ export type MultiReadResponse = Message<"quorate.v1.MultiReadResponse"> & {
  * Use `create(MultiReadResponseSchema)` to create a new message.
  */
 export const MultiReadResponseSchema: GenMessage<MultiReadResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 34);
+  messageDesc(file_quorate_v1_znode, 37);
 
 /**
  * See ZnodeService.Sync.
@@ -1678,7 +1866,7 @@ export type SyncRequest = Message<"quorate.v1.SyncRequest"> & {
  * Use `create(SyncRequestSchema)` to create a new message.
  */
 export const SyncRequestSchema: GenMessage<SyncRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 35);
+  messageDesc(file_quorate_v1_znode, 38);
 
 /**
  * See ZnodeService.Sync.
@@ -1699,7 +1887,7 @@ export type SyncResponse = Message<"quorate.v1.SyncResponse"> & {
  * Use `create(SyncResponseSchema)` to create a new message.
  */
 export const SyncResponseSchema: GenMessage<SyncResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 36);
+  messageDesc(file_quorate_v1_znode, 39);
 
 /**
  * See ZnodeService.GetEphemerals.
@@ -1728,7 +1916,7 @@ export type GetEphemeralsRequest = Message<"quorate.v1.GetEphemeralsRequest"> & 
  * Use `create(GetEphemeralsRequestSchema)` to create a new message.
  */
 export const GetEphemeralsRequestSchema: GenMessage<GetEphemeralsRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 37);
+  messageDesc(file_quorate_v1_znode, 40);
 
 /**
  * See ZnodeService.GetEphemerals.
@@ -1756,7 +1944,7 @@ export type GetEphemeralsResponse = Message<"quorate.v1.GetEphemeralsResponse"> 
  * Use `create(GetEphemeralsResponseSchema)` to create a new message.
  */
 export const GetEphemeralsResponseSchema: GenMessage<GetEphemeralsResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 38);
+  messageDesc(file_quorate_v1_znode, 41);
 
 /**
  * See ZnodeService.CheckAccess.
@@ -1784,7 +1972,7 @@ export type CheckAccessRequest = Message<"quorate.v1.CheckAccessRequest"> & {
  * Use `create(CheckAccessRequestSchema)` to create a new message.
  */
 export const CheckAccessRequestSchema: GenMessage<CheckAccessRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 39);
+  messageDesc(file_quorate_v1_znode, 42);
 
 /**
  * See ZnodeService.CheckAccess.
@@ -1820,7 +2008,7 @@ export type CheckAccessResponse = Message<"quorate.v1.CheckAccessResponse"> & {
  * Use `create(CheckAccessResponseSchema)` to create a new message.
  */
 export const CheckAccessResponseSchema: GenMessage<CheckAccessResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 40);
+  messageDesc(file_quorate_v1_znode, 43);
 
 /**
  * See ZnodeService.ExplainAccess.
@@ -1857,7 +2045,7 @@ export type ExplainAccessRequest = Message<"quorate.v1.ExplainAccessRequest"> & 
  * Use `create(ExplainAccessRequestSchema)` to create a new message.
  */
 export const ExplainAccessRequestSchema: GenMessage<ExplainAccessRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 41);
+  messageDesc(file_quorate_v1_znode, 44);
 
 /**
  * See ZnodeService.ExplainAccess.
@@ -1920,7 +2108,7 @@ export type ExplainAccessResponse = Message<"quorate.v1.ExplainAccessResponse"> 
  * Use `create(ExplainAccessResponseSchema)` to create a new message.
  */
 export const ExplainAccessResponseSchema: GenMessage<ExplainAccessResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 42);
+  messageDesc(file_quorate_v1_znode, 45);
 
 /**
  * A grant of the auth file.
@@ -1962,7 +2150,7 @@ export type CallerGrant = Message<"quorate.v1.CallerGrant"> & {
  * Use `create(CallerGrantSchema)` to create a new message.
  */
 export const CallerGrantSchema: GenMessage<CallerGrant> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 43);
+  messageDesc(file_quorate_v1_znode, 46);
 
 /**
  * What would happen to one action.
@@ -1998,7 +2186,7 @@ export type Verdict = Message<"quorate.v1.Verdict"> & {
  * Use `create(VerdictSchema)` to create a new message.
  */
 export const VerdictSchema: GenMessage<Verdict> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 44);
+  messageDesc(file_quorate_v1_znode, 47);
 
 /**
  * See ZnodeService.CountDescendants.
@@ -2026,7 +2214,7 @@ export type CountDescendantsRequest = Message<"quorate.v1.CountDescendantsReques
  * Use `create(CountDescendantsRequestSchema)` to create a new message.
  */
 export const CountDescendantsRequestSchema: GenMessage<CountDescendantsRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 45);
+  messageDesc(file_quorate_v1_znode, 48);
 
 /**
  * See ZnodeService.CountDescendants.
@@ -2054,7 +2242,7 @@ export type CountDescendantsResponse = Message<"quorate.v1.CountDescendantsRespo
  * Use `create(CountDescendantsResponseSchema)` to create a new message.
  */
 export const CountDescendantsResponseSchema: GenMessage<CountDescendantsResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 46);
+  messageDesc(file_quorate_v1_znode, 49);
 
 /**
  * See ZnodeService.GetSize.
@@ -2089,7 +2277,7 @@ export type GetSizeRequest = Message<"quorate.v1.GetSizeRequest"> & {
  * Use `create(GetSizeRequestSchema)` to create a new message.
  */
 export const GetSizeRequestSchema: GenMessage<GetSizeRequest> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 47);
+  messageDesc(file_quorate_v1_znode, 50);
 
 /**
  * See ZnodeService.GetSize.
@@ -2131,7 +2319,7 @@ export type GetSizeResponse = Message<"quorate.v1.GetSizeResponse"> & {
  * Use `create(GetSizeResponseSchema)` to create a new message.
  */
 export const GetSizeResponseSchema: GenMessage<GetSizeResponse> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 48);
+  messageDesc(file_quorate_v1_znode, 51);
 
 /**
  * Sums over a znode and its descendants.
@@ -2166,7 +2354,7 @@ export type Size = Message<"quorate.v1.Size"> & {
  * Use `create(SizeSchema)` to create a new message.
  */
 export const SizeSchema: GenMessage<Size> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 49);
+  messageDesc(file_quorate_v1_znode, 52);
 
 /**
  * The subtree of a child.
@@ -2201,7 +2389,7 @@ export type ChildSize = Message<"quorate.v1.ChildSize"> & {
  * Use `create(ChildSizeSchema)` to create a new message.
  */
 export const ChildSizeSchema: GenMessage<ChildSize> = /*@__PURE__*/
-  messageDesc(file_quorate_v1_znode, 50);
+  messageDesc(file_quorate_v1_znode, 53);
 
 /**
  * The parts of a znode that are searched.
@@ -2391,6 +2579,17 @@ export const ZnodeService: GenService<{
     methodKind: "unary";
     input: typeof ListChangesRequestSchema;
     output: typeof ListChangesResponseSchema;
+  },
+  /**
+   * Streams the pages of ListChanges, and can go on with older changes from the server's log. Servers up to 0.1.6 lack
+   * this method.
+   *
+   * @generated from rpc quorate.v1.ZnodeService.StreamChanges
+   */
+  streamChanges: {
+    methodKind: "server_streaming";
+    input: typeof StreamChangesRequestSchema;
+    output: typeof StreamChangesResponseSchema;
   },
   /**
    * Reads the ACL.

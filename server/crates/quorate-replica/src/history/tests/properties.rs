@@ -68,7 +68,8 @@ fn any_change() -> impl Strategy<Value = Change> {
                 BeforeImage { kind, overwritten: overwritten(before) }
             });
             let (zxid, index) = (Zxid::ZERO, 0);
-            Change { kind, zxid, index, path, stat, data, previous_data, acl, parent_acl, before_image }
+            let previous_acl = if previous_data.is_some() { parent_acl.clone() } else { Acl::OPEN };
+            Change { kind, zxid, index, path, stat, data, previous_data, previous_acl, acl, parent_acl, before_image }
         },
     )
 }
@@ -96,7 +97,20 @@ fn read(history: &ChangeHistory, cursor: HistoryCursor) -> Option<Vec<Change>> {
             assert_eq!(bare, quorate_types::Event { data: None, previous_data: None, ..event.clone() });
             let quorate_types::Event { kind, zxid, index, path, stat, data, previous_data } = event;
             let (acl, parent_acl) = (change.acl().clone(), change.parent_acl().clone());
-            read.push(Change { kind, zxid, index, path, stat, data, previous_data, acl, parent_acl, before_image });
+            let previous_acl = change.previous_acl().clone();
+            read.push(Change {
+                kind,
+                zxid,
+                index,
+                path,
+                stat,
+                data,
+                previous_data,
+                previous_acl,
+                acl,
+                parent_acl,
+                before_image,
+            });
         }
     }
     Some(read)

@@ -7,14 +7,16 @@ use std::vec;
 
 use proptest::prelude::Rng as _;
 use proptest::test_runner::{RngAlgorithm, TestRng};
-use quorate_tree::{WalkItem, acl};
+use quorate_tree::{Excerpt, ExcerptDecoder, SnapshotEncoder, WalkItem, acl, strip_timeline};
 use quorate_types::path::{self, is_at_or_below};
 use quorate_types::{
-    Acl, AclEntry, FrameKind, Identity, Perms, PointInTime, SubtreeEntry, TenantChange, TenantLimits, TenantName,
-    TreeNode, Txn, TxnBody, TxnOp,
+    Acl, AclEntry, Error, FrameKind, HistoryQuery, Identity, Perms, PointInTime, Restore, SubtreeEntry, TenantChange,
+    TenantLimits, TenantName, TreeNode, Txn, TxnBody, TxnOp,
 };
 
 use super::*;
+use crate::history::PastState;
+use crate::{Question, Replay};
 
 const SEEDS: u64 = 40;
 const ROUNDS: usize = 4;
@@ -48,6 +50,10 @@ struct Run {
     copies: Vec<Copy>,
     /// The snapshot from which the server has started.
     snapshot: Zxid,
+    /// Only if the server may read its log: its snapshots, oldest first, after the empty state.
+    on_disk: Option<Vec<(Zxid, Vec<u8>)>>,
+    /// The last restore.
+    restored: Zxid,
     /// How often each kind of answer has occurred.
     answers: BTreeMap<&'static str, usize>,
 }
@@ -70,9 +76,8 @@ fn caller(user: &str, tenant: Option<&str>) -> Caller {
 }
 
 impl Run {
-    fn new(seed: u64) -> Run {
+    fn new(seed: u64, history_bytes: usize, reads_log: bool) -> Run {
         let rng = TestRng::from_seed(RngAlgorithm::ChaCha, &seed.to_le_bytes().repeat(4));
-        let history_bytes = if seed.is_multiple_of(2) { 1 << 20 } else { 24_000 };
         let server = Server::start(Config { history_bytes, ..config() }, Vec::new(), Promise::default(), Zxid::ZERO);
         let session = SessionId::NONE;
         let mut run = Run {
@@ -82,6 +87,8 @@ impl Run {
             session,
             copies: Vec::new(),
             snapshot: Zxid::ZERO,
+            on_disk: reads_log.then(|| vec![(Zxid::ZERO, Vec::new())]),
+            restored: Zxid::ZERO,
             answers: BTreeMap::new(),
         };
         run.connect();
@@ -191,10 +198,100 @@ impl Run {
         self.write(update);
     }
 
+    fn encode_state(&mut self) -> Vec<u8> {
+        let tree = &mut self.server.replica.cx.tree;
+        let mut encoder = SnapshotEncoder::new(tree);
+        let bytes = std::iter::from_fn(|| encoder.next_chunk(tree, 4096)).flatten().collect();
+        encoder.close(tree);
+        bytes
+    }
+
+    /// Also purges the oldest snapshot if there are more than four.
+    fn take_snapshot(&mut self) {
+        let snapshot = (self.server.replica.tree().applied(), self.encode_state());
+        let Some(snapshots) = &mut self.on_disk else { return };
+        snapshots.push(snapshot);
+        if snapshots.len() > 4 {
+            snapshots.remove(0);
+        }
+    }
+
+    /// Makes a backup, writes something, and restores the backup.
+    fn restore(&mut self) {
+        let backup = self.server.replica.tree().applied();
+        let (bytes, timeline_term) = strip_timeline(self.encode_state().into());
+        let digest = self.server.replica.tree().digest().wrapping_sub(timeline_term);
+        self.write_anything();
+        self.session = SessionId::NONE;
+        self.write(Update::Restore(Restore::Begin { backup }));
+        let id = self.server.replica.tree().applied();
+        for step in [Restore::Chunk { id, index: 0, bytes }, Restore::Finish { id, digest }] {
+            self.session = SessionId::NONE;
+            self.write(Update::Restore(step));
+        }
+        self.restored = self.server.replica.tree().applied();
+        assert_eq!(self.server.replica.watches.history().start(), self.restored, "the restore has failed");
+        if let Some(zxid) = self.server.write_snapshot() {
+            self.server.report_snapshot_written(zxid);
+        }
+        self.take_snapshot();
+    }
+
+    /// Answers from the last snapshot that covers the question, or else from the oldest one.
+    fn replay(&self, question: &Question, caller: &Caller) -> Result<Vec<Delivery>, Code> {
+        let decode = |(zxid, bytes): &(Zxid, Vec<u8>)| {
+            let empty = Excerpt::new(question.scope(), 1);
+            if *zxid == Zxid::ZERO {
+                return empty;
+            }
+            let mut decoder = ExcerptDecoder::new(empty);
+            for chunk in bytes.chunks(1_000) {
+                decoder.push(chunk).unwrap();
+            }
+            decoder.finish().unwrap()
+        };
+        let covers = |excerpt: &Excerpt| {
+            question
+                .is_covered_from(PastState { zxid: excerpt.tree().applied(), time_ms: excerpt.tree().last_time_ms() })
+        };
+        let snapshots = self.on_disk.as_ref().unwrap();
+        let excerpt = match question {
+            Question::Tree(_) => snapshots.iter().rev().map(decode).find(covers).ok_or(Code::Compacted)?,
+            Question::Changes { .. } => decode(&snapshots[0]),
+        };
+        let base = excerpt.tree().applied();
+        let mut replay = Replay::new(question.clone(), Arc::new(caller.clone()), excerpt);
+        for frame in self.server.log.iter().filter(|frame| frame.zxid() > base) {
+            replay.push(frame).map_err(|_| Code::Compacted)?;
+        }
+        let mut deliveries = Vec::new();
+        replay.answer(|delivery| {
+            deliveries.push(delivery);
+            true
+        });
+        Ok(deliveries)
+    }
+
+    fn read_from_log(&mut self, request: &StreamTree, caller: &Caller) -> Result<(Zxid, Vec<TreeNode>), Code> {
+        *self.answers.entry("from the log").or_default() += 1;
+        let mut znodes = Vec::new();
+        for delivery in self.replay(&Question::Tree(request.clone()), caller)? {
+            match delivery {
+                Delivery::Tree { nodes, .. } => znodes.extend(nodes),
+                Delivery::Reply { response: Ok(Reply::TreeStreamed { zxid, .. }), .. } => return Ok((zxid, znodes)),
+                Delivery::Reply { response: Err(error), .. } if znodes.is_empty() => return Err(error.code()),
+                other => panic!("{other:?}"),
+            }
+        }
+        panic!("the tree does not end");
+    }
+
     /// Starts the server from a snapshot of a random state, with a log that begins at or before that state.
     fn restart(&mut self) {
         let log = std::mem::take(&mut self.server.log);
-        let in_snapshot = 1 + self.below(log.len());
+        // No snapshot is taken during a restore.
+        let before_restore = log.iter().take_while(|frame| frame.zxid() < self.restored).count();
+        let in_snapshot = before_restore + 1 + self.below(log.len() - before_restore);
         let mut tree = Tree::new(1);
         let mut agreed = quorate_zab::History::from_snapshot(&RecoveredState::empty().base);
         for frame in &log[..in_snapshot] {
@@ -256,7 +353,9 @@ impl Run {
     /// The first state that the server has to have for this request.
     fn oldest(&self, request: &StreamTree, caller: &Caller) -> Zxid {
         let tenant_created = self.server.replica.tree().visible_since(request.path.as_str(), caller);
-        self.snapshot.max(self.server.replica.watches.history().start()).max(tenant_created)
+        let in_memory = self.snapshot.max(self.server.replica.watches.history().start());
+        let on_disk = self.on_disk.as_ref().map_or(in_memory, |snapshots| snapshots[0].0.max(self.restored));
+        in_memory.min(on_disk).max(tenant_created)
     }
 
     fn expected(&self, then: &Copy, request: &StreamTree, caller: &Caller) -> Result<Vec<TreeNode>, Code> {
@@ -350,8 +449,11 @@ impl Run {
         request.at = Some(if is_by_time { PointInTime::TimeMs(time_ms) } else { PointInTime::Zxid(zxid) });
 
         let expected = self.expected(&self.copies[at], &request, caller);
-        let is_busy = self.below(50) == 0;
-        let found = self.read(&request, caller, is_busy);
+        let is_busy = self.below(50) == 0 && self.on_disk.is_none();
+        let found = match self.read(&request, caller, is_busy) {
+            Err(Code::Compacted) if self.on_disk.is_some() => self.read_from_log(&request, caller),
+            found => found,
+        };
         // The writes between the slices may have moved the history past the state.
         if is_busy && found == Err(Code::Compacted) && zxid < self.oldest(&request, caller) {
             return;
@@ -366,40 +468,93 @@ impl Run {
     }
 }
 
-#[test]
-fn each_earlier_state_equals_its_copy_or_is_refused() {
-    let callers = [
+fn callers() -> [Caller; 6] {
+    [
         Caller::server(),
         Caller::anonymous(),
         caller("alice", None),
         caller("bob", None),
         caller("alice", Some("shop")),
         caller("bob", Some("bank")),
-    ];
+    ]
+}
+
+/// Returns how often each kind of answer has occurred.
+fn check_all_states(seeds: u64, new_run: impl Fn(u64) -> Run) -> BTreeMap<&'static str, usize> {
     let mut answers: BTreeMap<&str, usize> = BTreeMap::new();
-    for seed in 0..SEEDS {
+    for seed in 0..seeds {
         std::println!("seed {seed}");
-        let mut run = Run::new(seed);
+        let mut run = new_run(seed);
         for _ in 0..ROUNDS {
             for _ in 0..WRITES_PER_ROUND {
                 run.write_anything();
+                match run.on_disk.is_some().then(|| run.below(300)) {
+                    Some(0) => run.restore(),
+                    Some(1..=10) => run.take_snapshot(),
+                    _ => {}
+                }
             }
             if run.below(3) == 0 {
                 run.restart();
             }
             for at in 0..run.copies.len() {
-                for caller in &callers {
+                for caller in &callers() {
                     run.check(at, caller);
                 }
             }
         }
         assert_eq!((run.server.replica.tree().view_count(), run.server.replica.watches.rolled_back_bytes()), (0, 0));
+        *answers.entry("restored runs").or_default() += usize::from(run.restored != Zxid::ZERO);
         for (kind, count) in run.answers {
             *answers.entry(kind).or_default() += count;
         }
     }
     std::println!("{answers:?}");
     for kind in ["by zxid", "by time", "COMPACTED", "NO_AUTH", "NO_NODE"] {
-        assert!(answers[kind] > 1_000, "{answers:?}");
+        assert!(answers[kind] > 25 * seeds as usize, "{answers:?}");
     }
+    answers
+}
+
+#[test]
+fn each_earlier_state_equals_its_copy_or_is_refused() {
+    check_all_states(SEEDS, |seed| Run::new(seed, if seed.is_multiple_of(2) { 1 << 20 } else { 24_000 }, false));
+}
+
+#[test]
+fn each_earlier_state_in_the_log_equals_its_copy_or_is_refused() {
+    let answers = check_all_states(SEEDS / 2, |seed| Run::new(seed, 2_000, true));
+    assert!(answers["from the log"] > 20_000 && answers["restored runs"] > 2, "{answers:?}");
+}
+
+#[test]
+fn log_lists_the_same_changes_as_the_memory() {
+    let mut listed = 0;
+    for seed in 0..SEEDS {
+        let mut run = Run::new(seed, 1 << 20, true);
+        for _ in 0..ROUNDS * WRITES_PER_ROUND {
+            run.write_anything();
+        }
+        for caller in callers().iter().cycle().take(60) {
+            let root = ROOTS[run.below(ROOTS.len())];
+            let top = if run.below(8) == 0 { String::from("/") } else { run.any_path(root) };
+            let at = run.below(run.copies.len());
+            let before = (run.copies[at].zxid, run.below(3) as u32);
+            // In memory, the protection of a descendant also ends the list of a single znode.
+            let recursive = run.below(3) > 0 || !acl::is_super(caller);
+            let query = HistoryQuery { path: path(&top), recursive, before, limit: 1_000 };
+            let replica = &run.server.replica;
+            let expected = replica.watches.history().changes_of(&query, caller, replica.tree());
+            let deliveries = run.replay(&Question::Changes { query: query.clone(), since: None }, caller).unwrap();
+            let found = match &deliveries[..] {
+                [Delivery::Reply { response: Ok(Reply::History(page)), .. }] => Ok((&page.changes, page.since)),
+                [Delivery::Reply { response: Err(error), .. }] => Err(error.code()),
+                other => panic!("{other:?}"),
+            };
+            let expected = expected.as_ref().map(|(page, _)| (&page.changes, page.since)).map_err(Error::code);
+            assert_eq!(found, expected, "seed {seed}: {query:?} of {caller:?}");
+            listed += found.map_or(0, |(changes, _)| changes.len());
+        }
+    }
+    assert!(listed > 2_000, "{listed}");
 }

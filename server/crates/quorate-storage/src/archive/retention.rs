@@ -1,0 +1,112 @@
+//! `Retention`: decides how much of the archive stays.
+//!
+//! The log is useful only from a *base* on: a snapshot, or the empty state. So the archive shrinks from one base to the
+//! next. Hourly backups would leave 72 snapshots in three days, and a few are enough to shrink in small steps.
+
+use quorate_types::Zxid;
+
+/// A snapshot stays if it is this fraction of the retention time later than the last one that stays.
+const TIME_STEPS: u64 = 4;
+
+/// A snapshot also stays if the log since the last one takes this fraction of the space, and more than the snapshot.
+const SPACE_STEPS: u64 = 8;
+
+/// A state from which the log can be replayed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Base {
+    pub zxid: Zxid,
+    /// The time of the last txn in the state.
+    pub time_ms: i64,
+    /// The size of the snapshot.
+    pub bytes: u64,
+}
+
+/// The limits of the archive. By default it keeps nothing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Retention {
+    pub duration_ms: u64,
+    pub bytes_max: u64,
+    /// The archive shrinks while the volume has less free space.
+    pub free_bytes_min: u64,
+}
+
+impl Retention {
+    /// Returns the archived bases that stay, oldest first. `segments` has the last zxid and the size of each archived
+    /// segment. `end_ms` is the time of the first base after the archive.
+    pub(super) fn select(
+        &self,
+        bases: &[Base],
+        segments: &[(Zxid, u64)],
+        end_ms: i64,
+        free_bytes: u64,
+        now_ms: i64,
+    ) -> Vec<Base> {
+        let log_after = |zxid| segments.iter().filter(|(last, _)| *last > zxid).map(|(_, bytes)| bytes).sum::<u64>();
+        let bytes_of = |bases: &[Base]| {
+            bases.iter().map(|base| base.bytes).sum::<u64>() + bases.first().map_or(0, |oldest| log_after(oldest.zxid))
+        };
+        let mut kept: Vec<Base> = Vec::new();
+        for base in bases {
+            let is_a_step = |last: &Base| {
+                base.time_ms.abs_diff(last.time_ms) >= self.duration_ms / TIME_STEPS
+                    || log_after(last.zxid) - log_after(base.zxid) >= base.bytes.max(self.bytes_max / SPACE_STEPS)
+            };
+            if kept.last().is_none_or(is_a_step) {
+                kept.push(*base);
+            }
+        }
+        let bytes_max = self.bytes_max.min((bytes_of(bases) + free_bytes).saturating_sub(self.free_bytes_min));
+        let expired_ms = now_ms.saturating_sub_unsigned(self.duration_ms);
+        while !kept.is_empty() {
+            let next_ms = kept.get(1).map_or(end_ms, |next| next.time_ms);
+            if next_ms > expired_ms && bytes_of(&kept) <= bytes_max {
+                break;
+            }
+            kept.remove(0);
+        }
+        kept
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const HOUR_MS: i64 = 3_600_000;
+    const THREE_DAYS: Retention =
+        Retention { duration_ms: 72 * HOUR_MS as u64, bytes_max: 10_000, free_bytes_min: 500 };
+
+    /// Archives a snapshot of 100 bytes and `log_bytes` in each hour. Returns the ages in hours of the last bases.
+    fn ages_after(hours: u64, log_bytes: u64, free_bytes: u64) -> Vec<u64> {
+        let mut bases = Vec::new();
+        let mut segments = Vec::new();
+        for hour in 1..hours {
+            let now_ms = (hour as i64 + 1) * HOUR_MS;
+            bases.push(Base { zxid: Zxid(hour), time_ms: now_ms - HOUR_MS, bytes: 100 });
+            segments.push((Zxid(hour + 1), log_bytes));
+            bases = THREE_DAYS.select(&bases, &segments, now_ms, free_bytes, now_ms);
+        }
+        bases.iter().map(|base| hours - base.zxid.0).collect()
+    }
+
+    #[test]
+    fn few_snapshots_cover_the_whole_time() {
+        for hours in 73..200 {
+            let ages = ages_after(hours, 1, 1_000);
+            assert!((72..=90).contains(&ages[0]) && ages.len() <= 5, "{hours}: {ages:?}");
+        }
+    }
+
+    #[test]
+    fn large_log_shrinks_in_small_steps() {
+        for hours in 30..60 {
+            let ages = ages_after(hours, 500, 1_000);
+            assert!((16..=18).contains(&ages[0]), "{hours}: {ages:?}");
+        }
+    }
+
+    #[test]
+    fn archive_gives_way_to_a_volume_that_fills() {
+        assert_eq!(ages_after(100, 1, 0), []);
+    }
+}

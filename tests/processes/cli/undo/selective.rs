@@ -1,0 +1,198 @@
+//! An undo takes back only what was wrong, and gives nobody access that they had lost.
+
+use quorate_client::{Acl, Client, WatchEvent, WatchKind};
+use quorate_tests::harness::Server;
+use tokio_stream::StreamExt as _;
+
+use super::{Shop, Terminal, check};
+
+fn values<const N: usize>(it: &Terminal, paths: [&str; N]) -> [String; N] {
+    paths.map(|path| it.ok(&format!("get {path}")).trim().to_owned())
+}
+
+#[test]
+fn one_transaction_goes_back_once_and_later_changes_stay() {
+    let Shop { ann, bob, .. } = &Shop::start();
+    ann.all_ok(&["put /app/db/host a", "put /app/db/port 1", "put /app/color blue", "put /app/password old"]);
+    ann.ok("deleteall /app/db --yes");
+    let deletion = ann.last_zxid();
+    bob.ok("set /app/password new");
+    ann.ok("set /app/color red");
+    let change = ann.last_zxid();
+    ann.ok("create /app/junk");
+    let creation = ann.last_zxid();
+    bob.ok("create /app/later");
+
+    let undo = format!("undo /app --only {deletion} --yes");
+    assert_eq!(check(ann.run(&undo), 0, "3 deleted"), "create /app/db\ncreate /app/db/host\ncreate /app/db/port\n");
+    assert_eq!(values(ann, ["/app/db/port", "/app/color", "/app/password"]), ["1", "red", "new"]);
+    let before = ann.last_zxid();
+    check(bob.run(&undo), 0, "nothing to undo");
+    assert_eq!(ann.last_zxid(), before);
+
+    let undo = format!("undo /app --only {change},{creation} --only {deletion} --yes");
+    assert_eq!(ann.ok(&undo), "update /app/color\ndelete /app/junk\n");
+    check(ann.run(&undo), 0, "nothing to undo");
+    ann.ok("stat /app/later");
+    check(ann.run(&format!("undo /app/db --only {change}")), 1, &format!("no transaction {change} has changed"));
+    check(ann.run(&format!("undo /app --only {change} --before 1m")), 2, "cannot be used with");
+}
+
+#[test]
+fn later_change_of_the_same_znode_is_a_conflict() {
+    let Shop { ann, bob, .. } = &Shop::start();
+    ann.all_ok(&["put /app/a 1", "put /app/b 1", "put /app/dir/c 1"]);
+    std::fs::write(ann.dir.path().join("txn"), "set /app/a 2\nset /app/b 2\ndelete /app/dir/c\ncreate /outside\n")
+        .unwrap();
+    ann.ok("multi --file txn");
+    let mistake = ann.last_zxid();
+    bob.ok("set /app/b 3");
+    let later = ann.last_zxid();
+    bob.ok("delete /app/dir");
+    let before = ann.last_zxid();
+
+    let undo = format!("undo /app --only {mistake} --yes");
+    let output = ann.run(&undo);
+    for text in [&format!("/app/b zxid={later} "), "/app/dir zxid=", "author=\"jwt:local/bob\"", "add --exclude"] {
+        assert!(output.code == 4 && output.stderr.contains(text), "{output:?}");
+    }
+    assert_eq!(ann.last_zxid(), before);
+    check(ann.run(&format!("{undo} --exclude b --exclude /app/dir")), 0, "also changed znodes outside of /app");
+    assert_eq!(values(ann, ["/app/a", "/app/b"]), ["1", "3"]);
+    ann.ok(&format!("{undo} --only {later},{before}"));
+    assert_eq!(values(ann, ["/app/a", "/app/b", "/app/dir/c"]), ["1", "1", "1"]);
+}
+
+#[test]
+fn deployment_goes_back_without_the_change_of_a_colleague() {
+    let Shop { ann, bob, .. } = &Shop::start();
+    ann.all_ok(&["put /app/password old", "put /app/shared 1"]);
+    let start = ann.last_zxid();
+    bob.all_ok(&["set /app/password new", "set /app/shared 2"]);
+    for number in 0..12 {
+        ann.ok(&format!("put /app/keys/{number} wrong"));
+    }
+    ann.ok("set /app/shared wrong");
+    bob.ok("create /app/keys/own");
+
+    let sums = "  and 6 earlier transactions\nby author:\n  \
+                \"jwt:local/ann\": 13 created, 1 changed in 13 transactions\n  \
+                \"jwt:local/bob\": 1 created, 2 changed in 3 transactions\n";
+    check(ann.run(&format!("undo /app --at {start} --dry-run")), 0, sums);
+    let undo = format!("undo /app --at {start} --author jwt:local/ann --yes");
+    let plan = check(ann.run(&undo), 0, "0 created, 1 updated, 12 deleted");
+    assert!(plan.ends_with("keep   /app/keys/own: another transaction has created it\n"), "{plan}");
+    assert_eq!(values(ann, ["/app/password", "/app/shared"]), ["new", "2"]);
+    check(ann.run(&undo), 0, "nothing to undo");
+    check(ann.run(&format!("undo /app --at {start} --author jwt:local/an")), 1, "no transaction of jwt:local/an has");
+    check(ann.run("undo /app --author jwt:local/ann"), 2, "--before");
+}
+
+#[test]
+fn queue_and_heartbeat_can_be_left_out() {
+    let server = Server::start();
+    let it = Terminal::of(&server);
+    it.all_ok(&["put /app/color blue", "put /app/beat 0", "create /app/queue", "create -s /app/queue/job-"]);
+    let start = it.last_zxid();
+    it.all_ok(&[
+        "set /app/color red",
+        "delete /app/queue/job-0000000000",
+        "create -s /app/queue/job-",
+        "set /app/beat 1",
+    ]);
+    check(
+        it.run(&format!("undo /app --at {start} --dry-run")),
+        0,
+        "finished ones return; see --exclude:\n  /app/queue",
+    );
+    let beat = || {
+        it.ok("set /app/beat 2");
+        "y"
+    };
+    check(
+        it.ask(&format!("undo /app --at {start} --exclude queue --exclude beat"), beat),
+        0,
+        "0 created, 1 updated, 0 deleted",
+    );
+    assert_eq!(it.ok("ls /app/queue").trim(), "job-0000000001");
+    it.ok("set /app/beat 3");
+    assert!(it.ok("undo /app --exclude beat --dry-run").starts_with("update /app/color\n"));
+    check(it.run("undo /app --exclude /other"), 2, "name a znode below /app");
+}
+
+#[test]
+fn removed_reader_does_not_come_back_with_the_znodes() {
+    let Shop { ann, bob, .. } = &Shop::start();
+    let shared = "jwt:local/ann:cdrwa,jwt:local/bob:r";
+    for (top, how) in [("/protected", "access remove /protected jwt:local/bob"), ("/open", "protect /open")] {
+        if top == "/protected" {
+            ann.all_ok(&["protect /protected", "access add /protected jwt:local/bob:r"]);
+        }
+        ann.all_ok(&[&format!("put {top}/dir/key good"), &format!("put {top}/early good")]);
+        bob.ok(&format!("get {top}/dir/key"));
+        let start = ann.last_zxid();
+        ann.all_ok(&[&format!("set {top}/dir/key bad"), &format!("delete {top}/early"), how]);
+        let acls = || ["", "/dir", "/dir/key"].map(|below| ann.ok(&format!("getAcl {top}{below}")));
+        let expected = acls();
+        for deleted in [format!("{top}/dir"), top.to_owned()] {
+            ann.ok(&format!("deleteall {deleted} --yes"));
+            check(ann.run(&format!("undo {top} --at {start} --yes")), 0, "without the access that was taken away");
+            assert_eq!(acls(), expected, "{deleted}");
+            assert_eq!(values(ann, [&format!("{top}/dir/key")]), ["good"]);
+            check(bob.run(&format!("get {top}/early")), 5, "");
+        }
+    }
+
+    // Without a protection, and by the zxid of the deletion.
+    ann.all_ok(&[&format!("create /plain x {shared}"), &format!("create /plain/key x {shared}"), "delete /plain/key"]);
+    let deletion = ann.last_zxid();
+    ann.ok("setAcl /plain jwt:local/ann:cdrwa");
+    ann.ok(&format!("undo /plain/key --only {deletion} --yes"));
+    check(bob.run("get /plain/key"), 5, "");
+}
+
+#[tokio::test]
+async fn secret_that_is_replaced_while_its_znode_opens_stays_secret() {
+    let Shop { server, ann, bob, .. } = &Shop::start();
+    let client_of = |it: &Terminal| Client::builder().addresses([server.address("grpc")]).token(&it.token).build();
+    ann.all_ok(&["create /app", "create /app/set secret auth::cdrwa", "create /app/deleted secret auth::cdrwa"]);
+    let start = client_of(ann).sync().await.unwrap().zxid;
+    let watch = |it| client_of(it).watch("/app").kind(WatchKind::Recursive).with_previous_data();
+    let mut live = [ann, bob].map(|it| watch(it).start());
+    for watch in &mut live {
+        watch.next().await.unwrap().unwrap();
+    }
+    let owner = client_of(ann);
+    let opened =
+        owner.multi().add(owner.set_acl("/app/set", Acl::open())).add(owner.set_acl("/app/deleted", Acl::open()));
+    opened.add(owner.set("/app/set", "public")).add(owner.delete("/app/deleted")).await.unwrap().into_result().unwrap();
+
+    for line in
+        ["history -R /app".to_owned(), format!("history -R /app --since {start}"), "history /app/deleted".to_owned()]
+    {
+        assert!(ann.ok(&line).contains("previous=\"secret\""));
+        let listed = bob.ok(&line);
+        assert!(listed.contains("deleted") && !listed.contains("secret"), "{listed}");
+    }
+    let [of_ann, of_bob] = &mut live;
+    assert!(format!("{:?}", of_ann.next().await).contains("secret"));
+    while let Some(Ok(item)) = of_bob.next().await {
+        assert!(!format!("{item:?}").contains("secret"), "{item:?}");
+        if !matches!(item, WatchEvent::Progress { .. }) {
+            break;
+        }
+    }
+}
+
+#[tokio::test]
+async fn unix_time_is_not_taken_for_a_zxid() {
+    let server = Server::start();
+    let it = Terminal::of(&server);
+    it.ok("create /app");
+    for line in ["export / --at", "tree / --at", "tree / --before", "undo /app --only", "history /app --since"] {
+        check(it.run(&format!("{line} 1800000000")), 2, "before the first transaction");
+    }
+    for query in ["at=1800000000", "at=1800000000&from_disk=true"] {
+        assert_eq!(server.rest().get(&format!("/v1/tree/?{query}")).await.unwrap().status, 400);
+    }
+}
