@@ -1,4 +1,4 @@
-// The console's history names who has changed a subtree, and goes back to the state before a transaction.
+// The console's history names who has changed a subtree, and takes back one transaction or all from it on.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -7,12 +7,14 @@ import { test } from "node:test";
 import { button, Client, dialog, link, openConsole, ownIssuer, shows, signIn } from "./harness/console.mjs";
 import { Server } from "./harness/processes.mjs";
 
-const goBackButtons = (page) => button(page, "Go back to before this");
+const undoButtons = (page) => button(page, "Undo this change");
+const undoAllButtons = (page) => button(page, "Undo from here on");
+const transactionWith = (page, hasText) => page.locator(".transaction", { hasText });
 
-async function goBack(page, counts) {
-  await shows(dialog(page), counts);
-  await button(dialog(page), "Go back").click();
-  await shows(page, `Went back: ${counts}.`);
+async function confirm(page, created, changed, deleted) {
+  await shows(dialog(page), `${created} to create, ${changed} to change, ${deleted} to delete`);
+  await button(dialog(page), "Undo").click();
+  await shows(page, `Undone: ${created} new, ${changed} changed, ${deleted} deleted.`);
 }
 
 async function start(t, values, address, options) {
@@ -24,13 +26,14 @@ async function start(t, values, address, options) {
 }
 
 /** A server with the tenant `shop`. */
-async function startShop(t) {
+async function startShop(t, ...settings) {
   const { args, mint } = ownIssuer(t);
-  const server = await Server.start(t, { args: [...args, "--record-authors"] });
+  const server = await Server.start(t, { args: [...args, "--record-authors", ...settings] });
   const operator = mint("olga", "super");
   await new Client(server.http, operator).send("POST", "tenants", { name: "shop" });
   const ann = mint("ann", "znode:read,znode:write", "--tenant", "shop");
-  return { server, operator, ann };
+  const bob = mint("bob", "znode:read,znode:write", "--tenant", "shop");
+  return { server, operator, ann, bob };
 }
 
 test("a member of a tenant sees who has deleted 1,500 znodes, and has them back with one dialog", async (t) => {
@@ -54,8 +57,8 @@ test("a member of a tenant sees who has deleted 1,500 znodes, and has them back 
   const newest = page.locator(".transaction").first();
   await shows(newest, /: 1,501 deleted$/);
   await shows(newest, "by jwt:local/ann");
-  await goBackButtons(newest).click();
-  await goBack(page, "1,501 new, 0 changed, 0 deleted");
+  await undoButtons(newest).click();
+  await confirm(page, "1,501", 0, 0);
   await shows(newest, /: 1,501 created$/);
   const after = await read();
   assert.deepEqual(content(after), content(before));
@@ -70,14 +73,14 @@ test("a znode comes back with its deleted parent, also on a phone", async (t) =>
   await client.delete("/app");
   const page = await open();
   await shows(page, "by an anonymous caller");
-  const { x, y, width, height } = await goBackButtons(page).first().boundingBox();
+  const { x, y, width, height } = await undoButtons(page).first().boundingBox();
   assert.ok(x + width <= viewport.width && y + height <= viewport.height, "the button needs no scrolling");
-  await goBackButtons(page).first().click();
-  await goBack(page, "2 new, 0 changed, 0 deleted");
+  await undoButtons(page).first().click();
+  await confirm(page, 2, 0, 0);
   assert.deepEqual(await client.tree("/app"), { "/app": "top", "/app/host": "db1\n" });
 });
 
-test("going back undoes all later changes, and leaves sessions alone", async (t) => {
+test("an undo from a transaction on takes back all later changes, and leaves sessions alone", async (t) => {
   const { client, open } = await start(t, { "/app/color": "blue", "/app/size": "1" }, "#/tree/app?tab=history");
   await client.openSession({ "/app/gone": "" }).then((id) => client.send("DELETE", `sessions/${id}`));
   await client.put({ "/app/color": "red" });
@@ -85,11 +88,84 @@ test("going back undoes all later changes, and leaves sessions alone", async (t)
   await client.put({ "/app/new": "", "/apple": "stays" });
   await client.openSession({ "/app/members/a": "" });
   const page = await open();
-  await goBackButtons(page.locator(".transaction", { hasText: "red" })).click();
-  await goBack(page, "1 new, 1 changed, 1 deleted");
+  await undoAllButtons(transactionWith(page, "red")).click();
+  await confirm(page, 1, 1, 1);
   const expected = { "/app": null, "/app/color": "blue", "/app/members": "", "/app/members/a": "", "/app/size": "1" };
   assert.deepEqual(await client.tree("/app"), expected);
   assert.equal(await client.get("/apple"), "stays");
+});
+
+test("one change goes back once, and a later change of the same znode is a conflict", async (t) => {
+  const { server, ann, bob } = await startShop(t);
+  const [anns, bobs] = [ann, bob].map((token) => new Client(server.http, token));
+  await anns.put({ "/app/color": "blue", "/app/size": "small", "/app/password": "old" });
+  await anns.put({ "/app/color": "purple", "/app/size": "medium" });
+  await bobs.put({ "/app/password": "new", "/app/size": "large" });
+  const page = await openConsole(t, server.http, "#/tree/app?tab=history");
+  await signIn(page, ann);
+
+  await undoButtons(transactionWith(page, "purple")).click();
+  await shows(dialog(page), "jwt:local/ann");
+  await confirm(page, 0, 1, 0);
+  const expected = { "/app": null, "/app/color": "blue", "/app/password": "new", "/app/size": "large" };
+  assert.deepEqual(await anns.tree("/app"), expected);
+  await undoButtons(transactionWith(page, "purple").nth(1)).click();
+  await shows(dialog(page), "Nothing to undo");
+  await page.keyboard.press("Escape");
+
+  await undoButtons(transactionWith(page, "medium").nth(1)).click();
+  await shows(page, "its znodes were changed again: /app/size by jwt:local/bob");
+  assert.deepEqual(await anns.tree("/app"), expected);
+});
+
+test("a removed reader does not come back with the znodes", async (t) => {
+  const { server, ann, bob } = await startShop(t);
+  const client = new Client(server.http, ann);
+  const owner = [
+    { scheme: "jwt", id: "local/ann", perms: "cdrwa" },
+    { scheme: "subtree", id: "protected", perms: "" },
+  ];
+  const shared = [...owner, { scheme: "jwt", id: "local/bob", perms: "r" }];
+  await client.multi([{ op: "create", path: "/billing", acl: shared }]);
+  await client.put({ "/billing/key": "good" });
+  await client.put({ "/billing/key": "bad" });
+  await client.send("PUT", "acls/billing", { acl: owner });
+  await client.delete("/billing");
+  const page = await openConsole(t, server.http, "#/tree/billing?tab=history");
+  await signIn(page, ann);
+  await undoAllButtons(transactionWith(page, "1 changed")).click();
+  await shows(dialog(page), "without the access that was taken away");
+  await confirm(page, 2, 0, 0);
+  assert.equal(await client.get("/billing/key"), "good");
+  await assert.rejects(new Client(server.http, bob).send("GET", "tree/billing"), /NO_AUTH|403/);
+});
+
+test("a filter finds a mistake among heartbeats, and the log has it when the memory does not", async (t) => {
+  const { server, ann, bob } = await startShop(t, "--history-bytes=1MiB");
+  const [anns, bobs] = [ann, bob].map((token) => new Client(server.http, token));
+  await anns.put({ "/app/key": "value" });
+  await anns.delete("/app/key");
+  for (let beat = 0; beat < 60; beat++) await bobs.put({ "/app/beat": String(beat) });
+  const page = await openConsole(t, server.http, "#/tree/app?tab=history");
+  await signIn(page, ann);
+  const newest = page.locator(".transaction").first();
+  await shows(newest, "/app/beat");
+  await page.getByLabel("Filter by author").fill("Ann");
+  await shows(newest, "1 deleted");
+  await page.getByLabel("Filter by author").fill("");
+  await shows(newest, "/app/beat");
+  await page.getByLabel("Filter by path").fill("key");
+  await shows(newest, "1 deleted");
+
+  for (let write = 0; write < 8; write++) await bobs.put({ "/noise": "x".repeat(500_000) });
+  await button(page, "Refresh").click();
+  await shows(page, "in the server's memory begins after");
+  assert.equal(await page.locator(".transaction").count(), 0);
+  await button(page, "Search the log for older changes").click();
+  await shows(newest, "by jwt:local/ann");
+  await undoButtons(newest).click();
+  await confirm(page, 1, 0, 0);
+  assert.deepEqual(await anns.tree("/app"), { "/app": null, "/app/beat": "59", "/app/key": "value" });
 });
 
 test("nothing goes back if a znode has changed since the preview", async (t) => {
@@ -99,10 +175,10 @@ test("nothing goes back if a znode has changed since the preview", async (t) => 
   const acl = [{ scheme: "world", id: "anyone", perms: "rw" }];
   const changes = [() => client.put({ "/app/color": "red" }), () => client.send("PUT", "acls/app/color", { acl })];
   for (const change of changes) {
-    await goBackButtons(page.locator(".transaction", { has: page.locator("del") })).click();
-    await shows(dialog(page), "0 new, 1 changed, 0 deleted");
+    await undoAllButtons(page.locator(".transaction", { has: page.locator("del") })).click();
+    await shows(dialog(page), "0 to create, 1 to change, 0 to delete");
     await change();
-    await button(dialog(page), "Go back").click();
+    await button(dialog(page), "Undo").click();
     await shows(dialog(page), "another client has changed these znodes");
     assert.equal(await client.get("/app/color"), "red");
     await button(dialog(page), "Cancel").click();
@@ -123,8 +199,8 @@ test("an opened part of a protected subtree comes back open, and ten digits chan
   await client.delete("/team/1700000000");
   const page = await openConsole(t, server.http, "#/tree/team/1700000000?tab=history");
   await signIn(page, ann);
-  await goBackButtons(page).first().click();
-  await goBack(page, "1 new, 0 changed, 0 deleted");
+  await undoButtons(page).first().click();
+  await confirm(page, 1, 0, 0);
   const [parent, restored] = (await client.send("GET", "tree/team?with=acl")).znodes;
   assert.deepEqual(restored.acl, open);
   assert.equal(parent.stat.cversion, 3);
@@ -138,7 +214,7 @@ test("a private value does not go back into a znode that was created again as an
   await client.put({ "/key": "default" });
   const page = await openConsole(t, server.http, "#/tree/key?tab=history");
   await signIn(page, ann);
-  await goBackButtons(page.locator(".transaction", { hasText: "1 deleted" })).click();
+  await undoAllButtons(transactionWith(page, "1 deleted")).click();
   await shows(page, "/key was private then, and others could read it now");
   assert.equal(await client.get("/key"), "default");
 });

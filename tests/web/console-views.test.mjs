@@ -96,7 +96,7 @@ test("views of the tree", async (t) => {
   await button(page, "Take theirs").click();
   await link(page, "History").click();
   await check(page, "history", "Restore version 1");
-  await checkDialog(page, button(page, "Go back to before this").nth(1), "undo", "1 changed");
+  await checkDialog(page, button(page, "Undo this change").nth(0), "undo", "1 to change");
   await link(page, "Stat").click();
   await check(page, "stat", "The txn that wrote it");
   await link(page, "ACL").click();

@@ -66,7 +66,7 @@ export function checkAccess(path, options) {
 }
 
 /**
- * @param {string} path @param {Options["query"]} query @param {AbortSignal} signal @returns {Promise<Api.History>}
+ * @param {string} path @param {Options["query"]} query @param {AbortSignal} [signal] @returns {Promise<Api.History>}
  */
 export function getHistory(path, query, signal) {
   return requestJson(`v1/history${encodePath(path)}`, { query, signal });

@@ -14,22 +14,23 @@ import { badge } from "../../ui/parts.js";
 const LISTED_MAX = 200;
 
 /**
- * Returns the numbers of changes in words, and their list.
+ * Returns the list of the changes, and their numbers in words: as `intentions` before they are made, and as `counts`.
  * @param {Record<"created" | "changed" | "deleted", Change[]>} plan
  */
 export function preview({ created, changed, deleted }) {
   const kinds = /** @type {const} */ ([
-    ["new", "good", created],
-    ["changed", "accent", changed],
-    ["deleted", "bad", deleted],
+    { done: "new", planned: "to create", tone: "good", changes: created },
+    { done: "changed", planned: "to change", tone: "accent", changes: changed },
+    { done: "deleted", planned: "to delete", tone: "bad", changes: deleted },
   ]);
-  const counts = kinds.map(([name, , changes]) => `${format.number(changes.length)} ${name}`).join(", ");
-  const lists = kinds.flatMap(([name, tone, changes]) => [
-    ...changes.slice(0, LISTED_MAX).map((change) => changeView(badge(name, tone), change)),
+  const inWords = (/** @type {"done" | "planned"} */ tense) =>
+    kinds.map((kind) => `${format.number(kind.changes.length)} ${kind[tense]}`).join(", ");
+  const lists = kinds.flatMap(({ planned, tone, changes }) => [
+    ...changes.slice(0, LISTED_MAX).map((change) => changeView(badge(planned, tone), change)),
     changes.length > LISTED_MAX &&
-      h.p({ class: "muted" }, `and ${format.number(changes.length - LISTED_MAX)} more ${name}`),
+      h.p({ class: "muted" }, `and ${format.number(changes.length - LISTED_MAX)} more ${planned}`),
   ]);
-  return { counts, list: h.div({ class: "changes" }, lists) };
+  return { counts: inWords("done"), intentions: inWords("planned"), list: h.div({ class: "changes" }, lists) };
 }
 
 /** The differences are made when the user opens the change. @param {HTMLElement} kind @param {Change} change */

@@ -13,9 +13,9 @@ const MAY_BE_GONE = ["delete", "set_acl"];
 /**
  * Reads subtrees, parents first, without those that do not exist. `/zookeeper` is left out of the root.
  * @param {string[]} tops @param {string} [details] `data,acl`
- * @param {{ for_copy?: boolean, at?: string, headers?: Record<string, string> }} [options]
+ * @param {{ for_copy?: boolean, at?: string, from_disk?: boolean, headers?: Record<string, string> }} [options]
  */
-export async function readSubtrees(tops, details, { for_copy, at, headers } = {}) {
+export async function readSubtrees(tops, details, { for_copy, at, from_disk, headers } = {}) {
   /** @type {Api.TreeNode[]} */
   let znodes = [];
   let [hidden, zxid] = [0, ""];
@@ -24,7 +24,7 @@ export async function readSubtrees(tops, details, { for_copy, at, headers } = {}
   };
   try {
     for (const top of tops) {
-      const query = { with: details, for_copy, at, limit: ZNODES_MAX + 1 - znodes.length };
+      const query = { with: details, for_copy, at, from_disk, limit: ZNODES_MAX + 1 - znodes.length };
       const tree = await getTree(top, query, progress, headers).catch(ignore("NO_NODE"));
       if (!tree) continue;
       if (znodes.length + tree.znodes.length > ZNODES_MAX) {

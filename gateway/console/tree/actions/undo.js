@@ -1,5 +1,5 @@
-// Puts a subtree back as it was before a transaction, by the rules of `quorate undo --before`. Only persistent znodes
-// go back, with the parents that they need. A preview shows all that changes.
+// Takes back one transaction in a subtree, or all from that one on, by the rules of `quorate undo --only` and
+// `--before`. Only persistent znodes go back, with the parents that they need. A preview shows all that changes.
 
 import { account } from "../../account/account.js";
 import { ignore, isProblem } from "../../api/request.js";
@@ -10,53 +10,75 @@ import { isReserved, isWithin, lineageOf, parentOf, topsOf } from "../../data/pa
 import { ask } from "../../ui/dialog.js";
 import { h } from "../../ui/dom.js";
 import * as format from "../../ui/format.js";
-import { empty, note, notify, pathList } from "../../ui/parts.js";
+import { empty, inform, note, notify, pathList } from "../../ui/parts.js";
 import { placesAbove, portable } from "../places.js";
 import { LOCK_DIRECTORY, withCounters } from "./counters.js";
 import { exposureWarning, gainsWarning, planCreations } from "./creations.js";
+import { withoutLostAccess } from "./lost-access.js";
+import { authorName, changesAfter, isUndoable, transactionsView } from "./past-changes.js";
 import { preview } from "./preview.js";
 import { applyInSteps, deletions, readSubtrees } from "./subtrees.js";
 
 /** @import { Copy } from "./creations.js" */
 /** @typedef {Map<string, Api.TreeNode>} Znodes By path, parents first. */
 
-/** Returns whether anything was written. @param {string} top @param {string} zxid The first transaction to undo. */
-export async function undo(top, zxid) {
-  const plan = await planUndo(top, BigInt(zxid) - 1n);
-  const { counts, list } = preview(plan);
+/** Ten digits that do not begin with 0 are more likely a time. */
+const QUEUE_ITEM = /0\d{9}$/;
+
+/** A message about conflicts names this many. */
+const CONFLICTS_MAX = 3;
+
+/**
+ * Returns whether anything was written.
+ * @param {string} top @param {string} zxid @param {{ withLater: boolean }} options Whether all later ones go, too.
+ */
+export async function undo(top, zxid, { withLater }) {
+  inform("Reading the past…");
+  const plan = await planUndo(top, BigInt(zxid) - 1n, withLater).finally(() => inform());
+  const { counts, intentions, list } = preview(plan);
   const steps = toTransactions(plan.operations).length;
+  const others = withLater
+    ? "Whatever anybody has changed there since goes, too."
+    : "Later changes of other znodes stay.";
   const body = [
-    h.p(
-      h.strong(counts),
-      ". This undoes the transaction ",
-      h.code(zxid),
-      " and all later ones at and below ",
-      h.code(top),
-      ".",
-    ),
-    h.p({ class: "muted" }, "Deleted znodes come back with their ACLs, and existing ones keep theirs."),
+    h.p("This will take back, at and below ", h.code(top), ":"),
+    transactionsView(plan.chosen),
+    h.p(h.strong(intentions), ". ", others),
+    h.p({ class: "muted" }, "Deleted znodes will come back with their ACLs, and existing ones will keep theirs."),
     ...plan.warnings,
     steps > 1 &&
       note("warn", `This takes ${steps} txns. Others can see a part of it, and if one fails, the earlier ones stay.`),
-    steps > 0 ? list : empty("Nothing to undo", "The persistent znodes are as they were then."),
+    list,
   ];
   /** @param {(text: string) => void} progress */
   async function run(progress) {
     await checkUnchanged(top, plan);
     if (steps > 1) await applyInSteps(plan.operations, progress);
     else await transact(plan.operations).catch((error) => Promise.reject(isConflict(error) ? conflict() : error));
-    notify(`Went back: ${counts}.`);
+    notify(`Undone: ${counts}.`);
     return true;
   }
-  const choices =
-    steps > 0 ? [{ label: "Go back", run, isDangerous: plan.changed.length + plan.deleted.length > 0 }] : [];
-  return ask({ title: `Put ${top} back as it was?`, body, choices, isWide: true });
+  const title = withLater ? "Undo this change and all later ones?" : "Undo this change?";
+  if (steps === 0) {
+    const nothing = empty("Nothing to undo", "The persistent znodes are as they were before it.");
+    return ask({ title, body: [...plan.warnings, nothing] });
+  }
+  const isDangerous = plan.changed.length + plan.deleted.length > 0;
+  return ask({ title, body, choices: [{ label: "Undo", run, isDangerous }], isWide: true });
 }
 
-/** @param {string} top @param {bigint} at The last transaction that stays. */
-async function planUndo(top, at) {
+/**
+ * @param {string} top @param {bigint} at The last transaction before the first one to undo.
+ * @param {boolean} withLater
+ */
+async function planUndo(top, at, withLater) {
   const now = await readOwn(top, {});
-  const then = await readOwn(top, { for_copy: true, at: String(at) });
+  const then = await readOwn(top, { for_copy: true, at: String(at), from_disk: true });
+  const changes = await changesAfter(top, at);
+  const chosen = changes.filter((change) => isUndoable(change) && (withLater || BigInt(change.zxid) === at + 1n));
+  const touched = new Set(chosen.map(({ path }) => path));
+  const isChosen = (/** @type {string} */ path) => withLater || touched.has(path);
+  if (!withLater) checkConflicts(changes, at + 1n, touched, then.znodes, now.znodes);
   const present = now.znodes;
   // An old znode is missing in the earlier state only if the caller could not read it then.
   const wasHidden = (/** @type {Api.TreeNode} */ { path, stat }) => BigInt(stat.czxid) <= at && !then.znodes.has(path);
@@ -66,16 +88,22 @@ async function planUndo(top, at) {
   const isTouchable = (/** @type {string} */ path) => !lineageOf(path).some((above) => untouchable.has(above));
 
   const needed = [...then.znodes.values()].filter((znode) => {
-    return isTouchable(znode.path) && (isPersistent(znode) || present.get(znode.path)?.stat.czxid === znode.stat.czxid);
+    const isLasting = isPersistent(znode) || present.get(znode.path)?.stat.czxid === znode.stat.czxid;
+    return isLasting && isChosen(znode.path) && isTouchable(znode.path);
   });
-  const wanted = await withAncestors(top, at, then.znodes, needed);
+  const { wanted, narrowed } = await withAncestors(top, at, then.znodes, needed, present, changes);
   const pairs = wanted.map((after) => ({ path: after.path, before: present.get(after.path), after }));
   const created = pairs.filter(({ before }) => !before);
-  const changed = pairs.filter(({ before, after }) => before && takesValue(before, after));
+  const changed = pairs.filter(({ path, before, after }) => before && isChosen(path) && takesValue(before, after));
   const kept = new Set(wanted.map(pathOf));
-  const isNew = (/** @type {Api.TreeNode} */ { path, stat }) =>
-    BigInt(stat.czxid) > at && !kept.has(path) && isTouchable(path);
+  const isNew = (/** @type {Api.TreeNode} */ { path, stat, mode }) =>
+    BigInt(stat.czxid) > at && !kept.has(path) && isTouchable(path) && (isChosen(path) || mode === "container");
   const deleted = deletable([...present.values()].filter(isNew));
+  const gone = new Set(deleted.map(pathOf));
+  const staying = [...present.values()].filter((one) => isNew(one) && one.mode === "persistent" && !gone.has(one.path));
+  const queues = new Set(
+    [...created, ...deleted].filter(({ path }) => QUEUE_ITEM.test(path)).map(({ path }) => parentOf(path)),
+  );
 
   const masked = created.find(({ after }) => hasHiddenDigest(after));
   if (masked) throw new Error(`the ACL of ${masked.path} has digests that you may not see, so it cannot come back`);
@@ -89,7 +117,10 @@ async function planUndo(top, at) {
   const sets = changed.map(({ path, before, after: { data = null, encoding } }) => {
     return { op: "set", path, data, encoding, mzxid: before?.stat.mzxid };
   });
-  const transient = topsOf([...then.znodes.keys()].filter((path) => !kept.has(path) && !present.has(path)));
+  const deletedWithIt = new Set(changes.filter(({ zxid }) => BigInt(zxid) === at + 1n).map(({ path }) => path));
+  const isLeftOut = (/** @type {string} */ path) =>
+    !kept.has(path) && !present.has(path) && (withLater || deletedWithIt.has(path));
+  const transient = topsOf([...then.znodes.keys()].filter(isLeftOut));
   const blocked = pairs.filter(
     ({ before, after }) => before && before.mode !== "persistent" && after.mode === "persistent",
   );
@@ -98,23 +129,47 @@ async function planUndo(top, at) {
     exposureWarning(creation),
     gainsWarning(creation),
     warning && note("warn", warning),
-    blocked.length > 0 &&
-      note(
-        "warn",
-        h.p("These were created again as another kind of znode, which they keep:"),
-        pathList(blocked.map(pathOf)),
-      ),
+    chosen.some((change) => change.reaches_outside) &&
+      note("warn", `Znodes outside of ${top} were changed in the same transaction. They will stay as they are.`),
+    listNote("warn", "These look like queues, in which waiting jobs will go and finished ones return:", [...queues]),
+    listNote("accent", "These will come back without the access that was taken away since:", narrowed),
+    listNote("accent", "These will stay, because a znode below them stays:", staying.map(pathOf)),
+    listNote("warn", "These were created again as another kind of znode, which they keep:", blocked.map(pathOf)),
     hidden > 0 &&
       note("warn", `This leaves alone ${format.count(hidden, "znode")} that you may not read, or could not then.`),
-    transient.length > 0 &&
-      note(
-        "accent",
-        h.p("These do not come back, because they belonged to sessions or were to expire:"),
-        pathList(transient),
-      ),
+    listNote("accent", "These will not come back, because they belonged to sessions or were to expire:", transient),
   ];
   const operations = [...deletions(deleted), ...creates, ...sets];
-  return { created, changed, deleted: deleted.map((before) => ({ path: before.path, before })), operations, warnings };
+  const removals = deleted.map((before) => ({ path: before.path, before }));
+  return { created, changed, deleted: removals, chosen, operations, warnings };
+}
+
+/** @param {"warn" | "accent"} tone @param {string} text @param {string[]} paths */
+const listNote = (tone, text, paths) => paths.length > 0 && note(tone, h.p(text), pathList(paths));
+
+/**
+ * Refuses to overwrite what others have done to the znodes of a transaction. A znode that is as it was before the
+ * transaction is no conflict, so that a repeated undo writes nothing.
+ * @param {Api.PastChange[]} changes @param {bigint} zxid @param {Set<string | undefined>} touched
+ * @param {Znodes} then @param {Znodes} present
+ */
+function checkConflicts(changes, zxid, touched, then, present) {
+  const isAsItWas = (/** @type {string} */ path) => {
+    const [earlier, now] = [then.get(path), present.get(path)];
+    return earlier && now ? areEqual(decode(earlier), decode(now)) : !earlier && !now;
+  };
+  const differing = [...touched].flatMap((path = "/") => (isAsItWas(path) ? [] : [path]));
+  const missingParents = differing.flatMap(lineageOf).filter((path) => !present.has(path) && !touched.has(path));
+  const needed = new Set([...differing, ...missingParents]);
+  const later = changes.filter((change) => BigInt(change.zxid) > zxid && isUndoable(change));
+  const conflicts = new Map(later.flatMap(({ path = "/", author }) => (needed.has(path) ? [[path, author]] : [])));
+  if (conflicts.size === 0) return;
+  const named = [...conflicts].slice(0, CONFLICTS_MAX).map(([path, author]) => `${path} by ${authorName(author)}`);
+  const more = conflicts.size > CONFLICTS_MAX ? ", and more" : "";
+  throw new Error(
+    `this cannot be undone alone, because its znodes were changed again: ${named.join(", ")}${more}. Undo those ` +
+      "changes first, or leave their paths out with `quorate undo --only --exclude`",
+  );
 }
 
 const pathOf = (/** @type {{ path: string }} */ { path }) => path;
@@ -159,21 +214,26 @@ function exposes(present, { acl: then = OPEN }, at) {
 /**
  * Adds the parents of the `needed` znodes, also those above the top that were deleted with it.
  * @param {string} top @param {bigint} at @param {Znodes} subtree @param {Api.TreeNode[]} needed
+ * @param {Znodes} present @param {Api.PastChange[]} changes
  */
-async function withAncestors(top, at, subtree, needed) {
-  if (needed.length === 0) return [];
-  const { missing } = await placesAbove([{ path: top }]);
-  // The other ancestors tell whether the top was in a protected subtree.
+async function withAncestors(top, at, subtree, needed, present, changes) {
+  if (needed.length === 0) return { wanted: [], narrowed: [] };
+  const { places, missing } = await placesAbove([{ path: top }]);
+  const nearest = present.has(top) ? top : parentOf(missing[0] ?? top);
+  // The other ancestors tell whether the top was in a protected subtree. That is not worth a pass over the log.
   const ancestors = [];
   for (const path of top === "/" ? [] : ["/", ...lineageOf(parentOf(top))]) {
-    const reading = getTree(path, { with: "data,acl", for_copy: true, depth: 0, at: String(at) });
-    const tree = await (missing.includes(path) ? reading : reading.catch(ignore("NO_AUTH", "COMPACTED")));
+    const from_disk = missing.includes(path) || path === nearest;
+    const reading = getTree(path, { with: "data,acl", for_copy: true, depth: 0, at: String(at), from_disk });
+    const tree = await (missing.includes(path) ? reading : reading.catch(ignore("NO_AUTH", "COMPACTED", "TOO_LARGE")));
     ancestors.push(...(tree?.znodes ?? []));
   }
   const paths = new Set(["/", ...needed.flatMap(({ path }) => lineageOf(path))]);
-  const chosen = [...ancestors, ...subtree.values()].filter(({ path }) => paths.has(path));
-  const znodes = await portable(chosen, { keepsInDoubt: true });
-  return znodes.filter(({ path }) => isWithin(path, top) || missing.includes(path));
+  const earlier = [...ancestors, ...subtree.values()].filter(({ path }) => paths.has(path));
+  const existing = new Map([...places, ...present].map(([path, { acl }]) => [path, acl]));
+  const { znodes, narrowed } = await withoutLostAccess(top, earlier, existing, changes);
+  const copies = await portable(znodes, { keepsInDoubt: true });
+  return { wanted: copies.filter(({ path }) => isWithin(path, top) || missing.includes(path)), narrowed };
 }
 
 /**

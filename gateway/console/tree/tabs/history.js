@@ -4,13 +4,24 @@ import { may } from "../../account/account.js";
 import { getHistory } from "../../api/znodes.js";
 import { areEqual, decode } from "../../data/bytes.js";
 import { openContent } from "../../data/content.js";
-import { isReserved } from "../../data/paths.js";
 import { contentDiff } from "../../ui/diff-view.js";
 import { draw, h } from "../../ui/dom.js";
 import * as format from "../../ui/format.js";
-import { badge, button, changeBadge, checkbox, empty, failure, loading, manual, muted } from "../../ui/parts.js";
+import {
+  badge,
+  button,
+  changeBadge,
+  checkbox,
+  empty,
+  failure,
+  filterField,
+  loading,
+  manual,
+  muted,
+} from "../../ui/parts.js";
 import { linkWith } from "../../ui/route.js";
 import { Latest } from "../../ui/timing.js";
+import { authorName, authorView, isUndoable } from "../actions/past-changes.js";
 import { save } from "../actions/save.js";
 import { undo } from "../actions/undo.js";
 
@@ -24,19 +35,38 @@ const CHANGES_STEP = 200;
 /** The number of pages that a click reads at most. Each has up to 1,000 changes, or about 1 MiB. */
 const PAGES_MAX = 20;
 
-/** @type {Record<string, string>} The authors that have no identity. */
-const NAMELESS = { anonymous: "an anonymous caller", expiry: "expiry", server: "the servers" };
-
 /** @type {import("../panel.js").Tab} */
 export function historyTab(root, subject, tabSignal) {
   const reads = new Latest(tabSignal);
   const withDescendants = h.input({ type: "checkbox", checked: true, onchange: () => show() });
   const refresh = button("Refresh", () => show(), { class: "small" });
   const list = h.div(loading());
-  root.append(h.div({ class: "row" }, checkbox("With the znodes below", withDescendants), refresh), list);
+  const filter = { author: "", path: "" };
+  const filterBy = (/** @type {keyof filter} */ key) =>
+    filterField(`Filter by ${key}`, (text) => {
+      filter[key] = text.toLowerCase();
+      wanted = STEP;
+      show(...loaded);
+    }).element;
+  const controls = [filterBy("author"), filterBy("path"), checkbox("With the znodes below", withDescendants), refresh];
+  root.append(h.div({ class: "row history-filters" }, controls), list);
   /** @type {Map<string, number>} How many changes of a transaction the user has asked for. */
   const lengths = new Map();
   let wanted = STEP;
+  /** @type {[changes?: Api.PastChange[], last?: Api.History]} */
+  let loaded = [];
+  /** Whether the user has asked to go on with the server's log where its memory ends. */
+  let from_disk = false;
+
+  /** @param {Api.PastChange} change */
+  const matches = ({ author, path = "" }) =>
+    authorName(author).toLowerCase().includes(filter.author) && path.toLowerCase().includes(filter.path);
+
+  function searchLog() {
+    from_disk = true;
+    wanted += STEP;
+    return show();
+  }
 
   /**
    * Reads on after `last`, until the `wanted` transactions are complete.
@@ -44,30 +74,40 @@ export function historyTab(root, subject, tabSignal) {
    */
   async function show(changes = [], last) {
     const signal = reads.start();
-    const grouped = () => [...Map.groupBy(changes, (change) => change.zxid).values()];
+    const grouped = () =>
+      [...Map.groupBy(changes, (change) => change.zxid).values()].filter((txn) => txn.some(matches));
+    const busy = h.p({ class: "muted", role: "status" }, h.progress(), " Reading the server's log…");
+    if (from_disk) list.append(busy);
     try {
       // A transaction is complete only when an older one follows.
       for (let pages = 0; pages < PAGES_MAX && last?.next_page_token !== null && grouped().length <= wanted; pages++) {
-        const query = { recursive: withDescendants.checked, limit: 1000, page_token: last?.next_page_token };
+        const query = { recursive: withDescendants.checked, limit: 1000, page_token: last?.next_page_token, from_disk };
         last = await getHistory(subject.path, query, signal);
         changes = changes.concat(last.changes);
       }
+      loaded = [changes, last];
       const txns = grouped();
       const shown = txns.slice(0, wanted);
       const hasPages = Boolean(last?.next_page_token);
       const redraw = () => show(changes, last);
       const items = await Promise.all(
-        shown.map((txn) => transaction(txn, changes, hasPages && txn === txns.at(-1), redraw)),
+        shown.map((txn) => transaction(txn, changes, hasPages && txn.at(-1) === changes.at(-1), redraw)),
       );
       if (signal.aborted) return;
       draw(
         list,
-        items.length > 0 ? items : empty("No recent changes"),
-        (hasPages || txns.length > wanted) && button("Show older changes", () => ((wanted += STEP), redraw())),
-        limits(last?.since_zxid, shown.flat()),
+        items.length > 0 ? items : empty(changes.length > 0 ? "No matching changes" : "No recent changes"),
+        hasPages || txns.length > wanted
+          ? button("Show older changes", () => ((wanted += STEP), redraw()))
+          : last?.may_continue_on_disk && button("Search the log for older changes", searchLog),
+        limits(last, shown.flat()),
       );
     } catch (error) {
-      if (!signal.aborted) draw(list, failure(error));
+      if (signal.aborted) return;
+      from_disk = false;
+      draw(list, failure(error));
+    } finally {
+      busy.remove();
     }
   }
 
@@ -81,9 +121,11 @@ export function historyTab(root, subject, tabSignal) {
     const kinds = [...Map.groupBy(changes, (change) => change.type)];
     const counts = kinds.map(([type, same]) => `${format.number(same.length)} ${type}`).join(", ");
     const more = () => (lengths.set(zxid, length + CHANGES_STEP), redraw());
-    const goBack = async () => (await undo(subject.path, zxid)) && (subject.refresh(), show());
-    const isUndoable =
-      may.write() && changes.some(({ mode, path = "/" }) => mode === "persistent" && !isReserved(path));
+    const undoButton = (/** @type {string} */ label, /** @type {boolean} */ withLater) => {
+      const run = async () => (await undo(subject.path, zxid, { withLater })) && (subject.refresh(), show());
+      return button(label, run, { class: "small" });
+    };
+    const matching = changes.filter(matches);
     return h.section(
       { class: "transaction", "data-key": zxid },
       h.div(
@@ -91,11 +133,12 @@ export function historyTab(root, subject, tabSignal) {
         h.h2(time ? format.time(Date.parse(time)) : "Transaction"),
         author && authorView(author),
         h.span({ class: "grow" }),
-        isUndoable && button("Go back to before this", goBack, { class: "small" }),
+        may.write() &&
+          changes.some(isUndoable) && [undoButton("Undo this change", false), undoButton("Undo from here on", true)],
       ),
       h.p({ class: "muted" }, "zxid ", h.code(zxid), `: ${mayGoOn ? "at least " : ""}${counts}`),
-      h.ol({ class: "history" }, await Promise.all(changes.slice(0, length).map((change) => item(change, all)))),
-      changes.length > length && button("Show more of this transaction", more, { class: "small" }),
+      h.ol({ class: "history" }, await Promise.all(matching.slice(0, length).map((change) => item(change, all)))),
+      matching.length > length && button("Show more of this transaction", more, { class: "small" }),
     );
   }
 
@@ -134,10 +177,10 @@ export function historyTab(root, subject, tabSignal) {
 
   /** @type {string | undefined} What the present list depends on. */
   let shownFor;
-  // Changes below the znode do not move the list while the user reads it.
+  // Changes below the znode do not move the list while the user reads it, and no change repeats a search of the log.
   return () => {
     const state = [subject.znode?.stat.mzxid, mayRestore()].join();
-    if (state !== shownFor) show();
+    if (state !== shownFor && !from_disk) show();
     shownFor = state;
   };
 }
@@ -155,18 +198,13 @@ function dataBefore(change, all) {
   return older && decode(older);
 }
 
-/** @param {Api.Author} author */
-function authorView({ kind, identity }) {
-  const warning = h.span({ title: "Any client can choose this name with a password" }, badge("unverified", "warn"));
-  const name = identity === undefined ? (NAMELESS[kind] ?? kind) : h.strong(identity);
-  return h.span({ class: "author" }, "by ", name, kind === "unverified" && [" ", warning]);
-}
-
-/** Says what the history lacks. @param {string | undefined} since @param {Api.PastChange[]} shown */
-function limits(since, shown) {
-  const history = manual("using/history.md", "history");
+/** Says what the history lacks. @param {Api.History | undefined} last @param {Api.PastChange[]} shown */
+function limits(last, shown) {
+  const history = manual("using/history.md#how-far-back-the-history-goes", "history");
   const setting = manual("using/history.md#who-made-a-change", "record_authors");
-  const reach = ["The server has the ", history, " after zxid ", h.code(since), ". A busy ensemble forgets sooner."];
+  const start = last?.since_time && [format.time(Date.parse(last.since_time)), ", "];
+  const place = last?.may_continue_on_disk ? " in the server's memory" : " of this server";
+  const reach = ["The ", history, `${place} begins after `, start, "zxid ", h.code(last?.since_zxid), "."];
   const authors = [" Authors are missing: the servers record them only with the setting ", setting, "."];
   return h.p({ class: "muted limits" }, reach, shown.some((change) => !change.author) && authors);
 }
