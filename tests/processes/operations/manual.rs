@@ -20,15 +20,15 @@ const KEEP_RUNNING: [&str; 5] = ["quorate serve", "quorate dev-cluster", "curl -
 /// Commands that change nothing. A reader repeats them if a change has not arrived yet.
 const LOOK: [&str; 5] = [" get ", " ls ", " members", "caller.py", "curl -s http"];
 
-/// The process ids on a page.
-const PID: &str = r"\b4[1-3]\d\d\b";
+/// The process ids and the zxid on a page that stand for those of a real run.
+const PLACEHOLDER: &str = r"\b(?:4[1-3]\d\d|0x10000002a)\b";
 
 struct Reader {
     dir: PathBuf,
     /// The commands that each new terminal begins with.
     setup: String,
-    /// The real process id for each one on the page.
-    pids: HashMap<String, String>,
+    /// The real value of each placeholder on the page.
+    values: HashMap<String, String>,
     running: Vec<Terminal>,
 }
 
@@ -56,7 +56,7 @@ impl Drop for Terminal {
 
 impl Reader {
     fn new(dir: &Path) -> Reader {
-        Reader { dir: dir.to_owned(), setup: String::new(), pids: HashMap::new(), running: Vec::new() }
+        Reader { dir: dir.to_owned(), setup: String::new(), values: HashMap::new(), running: Vec::new() }
     }
 
     fn follow(&mut self, page: &str) {
@@ -82,27 +82,32 @@ impl Reader {
     }
 
     fn run(&mut self, command: &str, printed: &str) {
-        let pid = Regex::new(PID).unwrap();
-        let command = pid.replace(command, |shown: &Captures<'_>| self.pids[&shown[0]].clone());
+        let placeholder = Regex::new(PLACEHOLDER).unwrap();
+        let command = placeholder.replace(command, |shown: &Captures<'_>| self.values[&shown[0]].clone());
         let is_one_of = |parts: &[&str]| parts.iter().any(|part| command.contains(part));
         if command.starts_with("export ") || command.starts_with(". ") {
             self.setup += &format!("{command}\n");
         } else if is_one_of(&KEEP_RUNNING) {
             let (terminal, expected) = (self.open(&command), pattern(printed));
             wait::until_blocking(&command, || expected.is_match(&terminal.text()));
-            let text = terminal.text();
-            let real = expected.captures(&text).unwrap();
-            let pids = pid.find_iter(printed).zip(real.iter().skip(1).flatten());
-            self.pids.extend(pids.map(|(shown, real)| (shown.as_str().to_owned(), real.as_str().to_owned())));
+            self.learn_values(printed, &terminal.text());
             self.running.push(terminal);
         } else {
             let whole = Regex::new(&format!(r"\A{}\s*\z", pattern(printed))).unwrap();
-            wait::until_blocking(&command, || {
+            let text = wait::until_blocking(&command, || {
                 let mut terminal = self.open(&command);
                 let is_as_printed = wait_for_exit(&mut terminal.shell).success() && whole.is_match(&terminal.text());
                 assert!(is_as_printed || is_one_of(&LOOK), "{command}:\n{}", terminal.text());
-                is_as_printed
+                is_as_printed.then(|| terminal.text())
             });
+            self.learn_values(printed, &text);
+        }
+    }
+
+    fn learn_values(&mut self, printed: &str, output: &str) {
+        let real = pattern(printed).captures(output).unwrap();
+        for (shown, real) in Regex::new(PLACEHOLDER).unwrap().find_iter(printed).zip(real.iter().skip(1).flatten()) {
+            self.values.insert(shown.as_str().to_owned(), real.as_str().to_owned());
         }
     }
 
@@ -118,11 +123,11 @@ impl Reader {
     }
 }
 
-/// Matches the printed output, and has a group for each process id.
+/// Matches the printed output, and has a group for each placeholder.
 fn pattern(printed: &str) -> Regex {
     let dots = Regex::new(r"\s*\.\.\.\s*").unwrap();
     let parts: Vec<String> = dots.split(printed.trim_end()).map(regex::escape).collect();
-    Regex::new(&Regex::new(PID).unwrap().replace_all(&parts.join("(?s:.*?)"), r"(\d+)")).unwrap()
+    Regex::new(&Regex::new(PLACEHOLDER).unwrap().replace_all(&parts.join("(?s:.*?)"), r"(0x[0-9a-f]+|\d+)")).unwrap()
 }
 
 #[test]
