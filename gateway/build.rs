@@ -1,4 +1,4 @@
-//! Lists the files of the web console, so that they become a part of the program.
+//! Lists the files of the web console, so that they become a part of the program. Scripts lose their comments.
 
 use std::error::Error;
 use std::path::{Path, PathBuf};
@@ -13,10 +13,29 @@ fn main() -> Result<(), Box<dyn Error>> {
     let mut entries = Vec::new();
     for file in served_files(&directory)? {
         let name = file.strip_prefix(&directory)?.to_string_lossy().replace('\\', "/");
-        entries.push(format!("({name:?}, include_bytes!({file:?}))"));
+        let text = fs::read_to_string(&file)?;
+        let content = if file.extension().is_some_and(|it| it == "js") { without_comments(&text) } else { text };
+        entries.push(format!("({name:?}, {content:?}.as_bytes())"));
     }
     entries.sort();
     Ok(fs::write(Path::new(&env::var("OUT_DIR")?).join("console_files.rs"), format!("&[{}]", entries.join(",")))?)
+}
+
+/// Empties the lines that have only a comment, which are a fifth of a script. The other lines keep their numbers.
+fn without_comments(script: &str) -> String {
+    let mut kept = String::new();
+    let mut is_in_block = false;
+    for line in script.lines() {
+        let text = line.trim();
+        let has_code_after_block = text.split_once("*/").is_some_and(|(_, rest)| !rest.is_empty());
+        is_in_block |= text.starts_with("/**") && !has_code_after_block;
+        if !is_in_block && !text.starts_with("//") {
+            kept.push_str(line);
+        }
+        is_in_block &= !text.ends_with("*/");
+        kept.push('\n');
+    }
+    kept
 }
 
 fn served_files(directory: &Path) -> io::Result<Vec<PathBuf>> {
