@@ -38,8 +38,8 @@ fn export_and_tree_of_the_past_equal_those_of_that_time() {
     check(it.run("tree /app --at yesterday"), 2, "or an age such as 10m");
 }
 
-#[test]
-fn error_says_how_far_back_a_restarted_server_can_go() {
+#[tokio::test]
+async fn restarted_server_says_how_far_back_its_memory_goes_and_has_the_rest_on_disk() {
     let mut server = Server::start();
     let it = Terminal::of(&server);
     it.ok("create /app 1");
@@ -50,10 +50,13 @@ fn error_says_how_far_back_a_restarted_server_can_go() {
     server.kill();
     server.restart();
     let it = Terminal { cli: Cli::of(&server), ..it };
-    for command in ["tree", "export"] {
-        let output = it.run(&format!("{command} /app --at {too_early}"));
-        assert!(output.stderr.contains("--log"), "{output:?}");
-        assert_eq!(check(output, 1, &format!("zxid {earliest}")), "");
+    let refused = server.rest().get(&format!("/v1/tree/app?at={too_early}")).await.unwrap().json().to_string();
+    for text in ["COMPACTED", "from_disk", "--log", &format!("zxid {earliest} (20")] {
+        assert!(refused.contains(text), "{refused}");
+    }
+    for command in ["tree --data", "export"] {
+        let found = check(it.run(&format!("{command} /app --at {too_early}")), 0, "reading the server's log");
+        assert!(found.contains(r#""1""#), "{found}");
     }
     assert!(it.ok(&format!("export /app --at {earliest}")).contains(r#""data":"2""#));
 }

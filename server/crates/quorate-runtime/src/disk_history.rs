@@ -14,6 +14,7 @@ use quorate_net::panics;
 use quorate_replica::{Delivery, Question, Replay};
 use quorate_storage::{RealDisk, Retention};
 use quorate_sync::Mutex;
+use quorate_tree::Tenants;
 use quorate_types::{Caller, Code, Error, Tag, TenantName, Zxid};
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
@@ -106,7 +107,7 @@ impl DiskHistory {
         tokio::spawn(async move {
             let history = &handles.disk_history;
             history.replays.fetch_add(1, Ordering::Relaxed);
-            let outcome = history.run(question, caller, present, &reports, handles.flow.read_timeout()).await;
+            let outcome = history.run(question, caller, present, &reports, &handles).await;
             history.replays.fetch_sub(1, Ordering::Relaxed);
             if let Err(error) = outcome {
                 let failure = Delivery::Reply { tag: Tag(0), zxid: present, response: Err(error) };
@@ -123,8 +124,9 @@ impl DiskHistory {
         caller: Arc<Caller>,
         present: Zxid,
         reports: &mpsc::Sender<Report>,
-        read_timeout: Duration,
+        handles: &Handles,
     ) -> Result<(), Error> {
+        let tenants = handles.published.tenants();
         let reader = self.reader.get().ok_or_else(|| Error::new(Code::Unavailable, "this server has no log"))?.clone();
         let ticket = self.ticket_of(caller.tenant.as_ref());
         let _ = reports.try_send(Report::Percent(0));
@@ -139,7 +141,7 @@ impl DiskHistory {
         let work = move || {
             let _alive = alive;
             lower_priority();
-            let outcome = panics::contain(|| replay(&reader, &question, &caller, present, &sender));
+            let outcome = panics::contain(|| replay(&reader, &question, &caller, tenants, present, &sender));
             let panicked = |_| Err(Error::new(Code::Internal, "the log does not fit the snapshot: ask another server"));
             if let Err(error) = outcome.unwrap_or_else(panicked) {
                 let _ = sender.blocking_send(Err(error));
@@ -147,7 +149,7 @@ impl DiskHistory {
         };
         let no_thread = |error| Error::new(Code::Throttled, format!("cannot start a thread: {error}"));
         std::thread::Builder::new().name("replay".to_owned()).spawn(work).map_err(no_thread)?;
-        let outcome = self.forward(&mut from_thread, reports, read_timeout).await;
+        let outcome = self.forward(&mut from_thread, reports, handles.flow.read_timeout()).await;
         // The turn lasts until the thread has freed its memory.
         drop(from_thread);
         ended.recv().await;
@@ -231,6 +233,7 @@ fn replay(
     reader: &LogReader<RealDisk>,
     question: &Question,
     caller: &Arc<Caller>,
+    tenants: Option<Arc<Tenants>>,
     present: Zxid,
     reports: &mpsc::Sender<Result<Report, Error>>,
 ) -> Result<(), Error> {
@@ -252,7 +255,7 @@ fn replay(
         }
         Ok(())
     };
-    let replay: Replay = reader.replay(question, caller, present, on_progress)?;
+    let replay: Replay = reader.replay(question, caller, tenants, present, on_progress)?;
     let _ = reports.blocking_send(Ok(Report::Percent(100)));
     replay.answer(|delivery| reports.blocking_send(Ok(Report::Delivery(delivery))).is_ok());
     Ok(())

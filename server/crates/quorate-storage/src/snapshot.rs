@@ -343,16 +343,16 @@ impl<D: Disk> Snapshots<D> {
         self.purge_except(self.kept_min, if self.archives { Disposal::Archive } else { Disposal::Remove })
     }
 
-    /// Removes the archive, and all snapshots except the newest verified one, because space is short. See
+    /// Purges all snapshots except the newest verified one. With [`Disposal::Remove`], the whole archive goes too. See
     /// [`Snapshots::purge`].
     ///
     /// # Errors
     /// See [`SnapshotError`].
-    pub fn purge_all_but_newest(&mut self) -> Result<Option<Zxid>, SnapshotError> {
-        if self.archives {
+    pub fn purge_all_but_newest(&mut self, disposal: Disposal) -> Result<Option<Zxid>, SnapshotError> {
+        if self.archives && disposal == Disposal::Remove {
             archive::clear(self.dir.data_dir(), self.generation())?;
         }
-        self.purge_except(1, Disposal::Remove)
+        self.purge_except(1, if self.archives { disposal } else { Disposal::Remove })
     }
 
     /// Reserves `bytes` for the next snapshot, or as much as possible, and returns how much is reserved. With

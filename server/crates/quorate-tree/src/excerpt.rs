@@ -4,11 +4,12 @@
 //! exactly those of the whole tree. The other znodes have only their ACLs right, and the excerpt has no valid digest.
 
 use alloc::string::String;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use quorate_types::{Change, SessionId, SessionSecret, TenantId, Txn, TxnBody, TxnOp, Zxid, path};
 
-use crate::{Tree, reserved, tenants};
+use crate::{Tenants, Tree, reserved, tenants};
 
 /// A subtree down to a depth, and what it takes to decide who may read it.
 #[derive(Clone, Debug)]
@@ -16,6 +17,8 @@ pub struct Scope {
     top: String,
     /// The number of names in the deepest paths of the subtree.
     names_max: usize,
+    /// Of these tenants, the scope has only the roots.
+    hidden: Option<Arc<Tenants>>,
 }
 
 /// How much an excerpt has of a znode.
@@ -31,8 +34,8 @@ pub(crate) enum Part {
 
 impl Scope {
     #[must_use]
-    pub fn new(top: &str, depth_max: u32) -> Scope {
-        Scope { top: top.into(), names_max: path::components(top).count().saturating_add(depth_max as usize) }
+    pub fn new(top: &str, depth_max: u32, hidden: Option<Arc<Tenants>>) -> Scope {
+        Scope { top: top.into(), names_max: path::components(top).count().saturating_add(depth_max as usize), hidden }
     }
 
     /// Whether the excerpt has the znode with its data, and knows its changes.
@@ -44,7 +47,15 @@ impl Scope {
     /// Whether changes at and below `root` can alter a znode of the subtree.
     #[must_use]
     pub fn overlaps(&self, root: &str) -> bool {
-        path::is_at_or_below(&self.top, root) || self.part_of(root) == Some(Part::Whole)
+        path::is_at_or_below(&self.top, root) || self.part_of(root) == Some(Part::Whole) && !self.is_hidden(root)
+    }
+
+    fn is_hidden(&self, path: &str) -> bool {
+        self.hidden.as_ref().is_some_and(|tenants| tenants.owner_of(path).is_some())
+    }
+
+    fn is_below_hidden_root(&self, path: &str) -> bool {
+        self.hidden.is_some() && path::parent(path).is_some_and(|parent| self.is_hidden(parent))
     }
 
     /// If this is `None`, so it is for all descendants.
@@ -52,7 +63,7 @@ impl Scope {
         if path == reserved::TENANT_REGISTRY || path.starts_with(reserved::ZOOKEEPER) && tenants::is_record(path) {
             return Some(Part::Registry);
         }
-        if path::is_at_or_below(path, &self.top) {
+        if path::is_at_or_below(path, &self.top) && !self.is_below_hidden_root(path) {
             match path::components(path).count().saturating_sub(self.names_max) {
                 0 => return Some(Part::Whole),
                 1 => return Some(Part::Name),

@@ -137,10 +137,10 @@ async fn writer_is_not_named_by_a_shared_token_for_reading() {
     let mut arguments = files.server_arguments();
     arguments.push("--record-authors".to_owned());
     let server = Server::start_with(ServerOptions { arguments, ..ServerOptions::default() });
-    let shared = files.mint("--subject dashboard --scope znode:read");
+    let shared = files.mint("--subject dashboard --scope cluster:read,znode:read");
     let address: SocketAddr = server.address("zookeeper").parse().unwrap();
     let (mut client, _) = Connection::connect(address, &Connection::new_session(300_000)).await.unwrap();
-    for token in [&shared, &files.mint("--subject bob")] {
+    for token in [&shared, &files.mint("--subject bob --scope cluster:read,znode:write")] {
         assert_eq!(authenticate(&mut client, token).await, Some(0));
     }
     assert_eq!(call(&mut client, XID, &row(OpCode::Create, "/a").1).await, Some(0));

@@ -54,7 +54,7 @@ impl PastTrees {
         let mut equal = 0;
         for (zxid, expected) in self.0.range(..=present) {
             let question = Question::Tree(whole_tree_at(*zxid));
-            let replay = match reader.replay(&question, &Arc::new(Caller::server()), present, |_| Ok(())) {
+            let replay = match reader.replay(&question, &Arc::new(Caller::server()), None, present, |_| Ok(())) {
                 Err(error) if matches!(error.code(), Code::Compacted | Code::Unavailable) => continue,
                 replay => replay.unwrap(),
             };

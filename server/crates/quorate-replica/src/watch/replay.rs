@@ -19,7 +19,7 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use quorate_tree::{Excerpt, Scope, acl};
+use quorate_tree::{Excerpt, Scope, Tenants, acl};
 use quorate_types::{
     Acl, Caller, Change, ChangeKind, Code, Error, Frame, FrameKind, HistoryQuery, Perms, PointInTime, Reply, Restore,
     RestoreTarget, StreamTree, Tag, TakeoverStep, Txn, TxnBody, Zxid, path,
@@ -54,14 +54,16 @@ pub enum Question {
 }
 
 impl Question {
+    /// `tenants` are those of the present.
     #[must_use]
-    pub fn scope(&self) -> Scope {
+    pub fn scope(&self, caller: &Caller, tenants: Option<Arc<Tenants>>) -> Scope {
         let depth_max = match self {
             Question::Tree(request) => request.depth_max,
             Question::Changes { query, .. } if query.recursive => u32::MAX,
             Question::Changes { .. } => 0,
         };
-        Scope::new(self.top(), depth_max)
+        let is_outside = caller.tenant.is_none() && !acl::is_super(caller);
+        Scope::new(self.top(), depth_max, tenants.filter(|_| is_outside))
     }
 
     /// Whether a replay from this state answers the whole question.
@@ -85,7 +87,7 @@ impl Question {
     pub fn too_old(&self, oldest: PastState) -> Error {
         let detail = format!(
             "at this server, the history of this subtree reaches back to {oldest} only: ask for a later state; for \
-             earlier ones, an operator can run `quorate export` or `quorate undo` with --log or --backup"
+             earlier ones, an operator can run `quorate export` or `quorate undo` with --backup"
         );
         Error::at(Code::Compacted, self.top(), detail)
     }

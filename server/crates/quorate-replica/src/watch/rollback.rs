@@ -211,7 +211,8 @@ impl Subtree<'_> {
 fn too_old(top: &str, oldest: PastState) -> Error {
     let detail = format!(
         "in this server's memory, the history of this subtree reaches back to {oldest} only: ask for a later state, \
-         or set from_disk, which lets the server read its log"
+         or let the server read its log with from_disk; an operator can also run `quorate export` or `quorate undo` \
+         with --log or --backup"
     );
     Error::at(Code::Compacted, top, detail)
 }

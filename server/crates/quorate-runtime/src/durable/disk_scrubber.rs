@@ -38,6 +38,8 @@ const STEP_BYTES: u64 = 512 * 1024;
 #[derive(Default)]
 pub(super) struct Segments {
     pub(super) extents: Vec<Extent>,
+    /// Whether disk space for the log is short. A lack of file descriptors does not count.
+    pub(super) lacks_space: bool,
     /// All segments up to this [position in the log](Extent::rank) are condemned: one of them is damaged, and a new
     /// snapshot has to replace them all.
     condemned_to: Option<(u64, u64)>,
@@ -96,6 +98,10 @@ impl<D: Disk> DiskScrubber<D> {
         let meta = Arc::clone(&log.meta);
         let segments = Arc::clone(&log.segments);
         DiskScrubber { disk, meta, segments, files: VecDeque::new(), offset: 0, found: None }
+    }
+
+    pub(super) fn log_lacks_space(&self) -> bool {
+        self.segments.lock().lacks_space
     }
 
     /// Condemns the damaged files that the server found at its start, and could do without. A new snapshot will replace

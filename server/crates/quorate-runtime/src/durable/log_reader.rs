@@ -12,11 +12,14 @@ use quorate_replica::{Interruption, Question, Replay};
 use quorate_storage::archive::Base;
 use quorate_storage::{Disk, IoError, Retention, StoredLog};
 use quorate_sync::Mutex;
-use quorate_tree::{Excerpt, ExcerptDecoder, time_and_timeline};
+use quorate_tree::{Excerpt, ExcerptDecoder, Scope, Tenants, time_and_timeline};
 use quorate_types::{Caller, Code, Error, LogPosition, Timeline, Zxid};
 
 use super::LogWork;
 use super::disk_scrubber::Segments;
+
+/// The memory for ACLs that the subtree may turn out to need. Beyond it, a snapshot may have to be read twice.
+const SPARE_ACL_BYTES: usize = 4 * 1024 * 1024;
 
 #[derive(Clone)]
 pub struct LogReader<D: Disk> {
@@ -84,6 +87,7 @@ impl<D: Disk> LogReader<D> {
         &self,
         question: &Question,
         caller: &Arc<Caller>,
+        tenants: Option<Arc<Tenants>>,
         present: Zxid,
         mut on_progress: impl FnMut(Progress) -> Result<(), Error>,
     ) -> Result<Replay, Error> {
@@ -91,6 +95,7 @@ impl<D: Disk> LogReader<D> {
         let (mut bases, _) = bases_of(&log, None);
         bases.retain(|base| base.zxid <= present);
         let first = bases.iter().rposition(|base| question.is_covered_from(state_of(base))).unwrap_or(0);
+        let scope = question.scope(caller, tenants);
         let mut barrier = None;
         let mut damage = None;
         for base in &bases[first..] {
@@ -100,10 +105,11 @@ impl<D: Disk> LogReader<D> {
             if !question.is_begun_from(state_of(base)) {
                 return Err(damage.unwrap_or_else(|| question.too_old(state_of(base))));
             }
-            let replayed = self.load(&log, base.zxid, question, &mut on_progress).and_then(|(excerpt, position)| {
-                let replay = Replay::new(question.clone(), Arc::clone(caller), excerpt);
-                follow(replay, &log, position, present, &mut on_progress)
-            });
+            let replayed =
+                self.load(&log, base.zxid, scope.clone(), &mut on_progress).and_then(|(excerpt, position)| {
+                    let replay = Replay::new(question.clone(), Arc::clone(caller), excerpt);
+                    follow(replay, &log, position, present, &mut on_progress)
+                });
             match replayed {
                 Ok(replay) => return Ok(replay),
                 Err(Failure::Barrier(state)) => barrier = Some(state),
@@ -124,21 +130,25 @@ impl<D: Disk> LogReader<D> {
         &self,
         log: &StoredLog<D>,
         base: Zxid,
-        question: &Question,
+        scope: Scope,
         on_progress: &mut impl FnMut(Progress) -> Result<(), Error>,
     ) -> Result<(Excerpt, LogPosition), Failure> {
-        let empty = Excerpt::new(question.scope(), self.hash_seed);
         if base == Zxid::ZERO {
-            return Ok((empty, LogPosition::default()));
+            return Ok((Excerpt::new(scope, self.hash_seed), LogPosition::default()));
         }
-        let mut snapshot = log.read_snapshot(base).map_err(unreadable)?;
-        let mut decoder = ExcerptDecoder::new(empty);
-        while let Some(chunk) = snapshot.next_chunk().map_err(unreadable)? {
-            decoder.push(&chunk).map_err(unreadable)?;
-            let progress = Progress { percent: 0, subtree_bytes: decoder.memory_in_use(), history_bytes: 0 };
-            on_progress(progress).map_err(Failure::Final)?;
+        let mut decoder = ExcerptDecoder::new(scope, self.hash_seed, SPARE_ACL_BYTES);
+        loop {
+            let mut snapshot = log.read_snapshot(base).map_err(unreadable)?;
+            while let Some(chunk) = snapshot.next_chunk().map_err(unreadable)? {
+                decoder.push(&chunk).map_err(unreadable)?;
+                let progress = Progress { percent: 0, subtree_bytes: decoder.memory_in_use(), history_bytes: 0 };
+                on_progress(progress).map_err(Failure::Final)?;
+            }
+            decoder = match decoder.finish().map_err(unreadable)? {
+                ControlFlow::Break(excerpt) => return Ok((excerpt, snapshot.header().position)),
+                ControlFlow::Continue(second_pass) => second_pass,
+            };
         }
-        Ok((decoder.finish().map_err(unreadable)?, snapshot.header().position))
     }
 }
 

@@ -246,8 +246,7 @@ impl<D: Disk> LogWork<D> {
     /// again, and no operation waits for it.
     fn purge(&mut self) -> Result<(), LogError> {
         let Some(oldest_kept) = self.pending_purge else { return Ok(()) };
-        let disposal =
-            if self.archives && self.level == SpaceLevel::Ample { Disposal::Archive } else { Disposal::Remove };
+        let disposal = if self.archives && !self.lacks_space() { Disposal::Archive } else { Disposal::Remove };
         match self.log.purge(oldest_kept, disposal) {
             Err(error) if !error.is_fatal() => Ok(()),
             purged => {
@@ -403,6 +402,14 @@ impl<D: Disk> LogWork<D> {
             self.level = level;
             done.inputs.push(DiskInput::Space(level));
         }
+        if self.archives {
+            self.segments.lock().lacks_space = self.lacks_space();
+        }
+    }
+
+    /// Whether removing files would help.
+    fn lacks_space(&self) -> bool {
+        self.level != SpaceLevel::Ample && !matches!(self.shortage(), Some(LogError::TooManyFiles(_)))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use quorate_replica::{DiskInput, LoadedState, SnapshotOp};
 use quorate_storage::{
-    BackupWriter, Corruption, Disk, SnapshotDir, SnapshotError, SnapshotFooter, SnapshotHeader, SnapshotInfo,
+    BackupWriter, Corruption, Disk, Disposal, SnapshotDir, SnapshotError, SnapshotFooter, SnapshotHeader, SnapshotInfo,
     SnapshotReader, SnapshotWriter, Snapshots, layout,
 };
 use quorate_tree::SnapshotDecoder;
@@ -22,6 +22,8 @@ pub struct SnapshotWork<D: Disk> {
     writer: Option<Writer<D>>,
     /// Disk space is short, so snapshots are written without pauses, and only the newest one is kept.
     is_urgent: bool,
+    /// Whether the last reservation has found too little space.
+    lacks_space: bool,
     /// See [`SnapshotOp::Hurry`].
     is_hurried: bool,
     /// Snapshot that was received from the leader, for [`SnapshotOp::Adopt`].
@@ -50,6 +52,7 @@ impl<D: Disk> SnapshotWork<D> {
             cluster,
             writer: None,
             is_urgent: false,
+            lacks_space: false,
             is_hurried: false,
             received: None,
             loading: None,
@@ -65,16 +68,19 @@ impl<D: Disk> SnapshotWork<D> {
 
     /// Reserves space for the next snapshot, see [`Snapshots::reserve`]. Returns the reserved bytes, which may be fewer
     /// than `bytes`, or `None` after an error.
-    fn reserve(&self, bytes: u64, keeps_log_space: bool) -> Option<u64> {
+    fn reserve(&mut self, bytes: u64, keeps_log_space: bool) -> Option<u64> {
         let reserved = self.snapshots.reserve(bytes, keeps_log_space);
+        self.lacks_space = reserved.as_ref().is_ok_and(|reserved| *reserved < bytes);
         reserved.map_err(|error| tracing::warn!(%error, "cannot reserve space for the next snapshot")).ok()
     }
 
     /// Removes old snapshots. Returns the zxid of the oldest remaining snapshot: the log needs no records before it.
     /// Returns `None` if there are fewer valid snapshots than must be kept, or after an error.
     fn purge(&mut self) -> Option<Zxid> {
+        // A snapshot is also urgent for a repair, or if too many files are open. The archive stays then.
+        let lacks_space = self.lacks_space || self.scrubber.log_lacks_space();
         let purged = match self.is_urgent {
-            true => self.snapshots.purge_all_but_newest(),
+            true => self.snapshots.purge_all_but_newest(if lacks_space { Disposal::Remove } else { Disposal::Archive }),
             false => self.snapshots.purge(),
         };
         purged.unwrap_or_else(|error| {

@@ -44,6 +44,9 @@ const ARCHIVE_BYTES_MAX: u64 = 4096 * MIB;
 const FREE_DIVISOR: u64 = 5;
 const FREE_BYTES_MAX: u64 = 16 * 1024 * MIB;
 
+/// It also leaves room for this many segments. With fewer than 16, space is short, and the whole archive is removed.
+const FREE_SEGMENTS_MIN: u64 = 24;
+
 /// Log size of a small record, including its batch overhead.
 const RECORD_BYTES: u64 = 512;
 
@@ -95,7 +98,7 @@ impl DiskLimits {
         let snapshot_records = config.snapshot_records.unwrap_or(default_snapshot_records);
         let is_large = total_bytes >= VOLUME_BYTES_LARGE;
         let snapshots_kept = if is_large { SNAPSHOTS_KEPT_LARGE } else { SNAPSHOTS_KEPT_SMALL };
-        let retention = retention(config, total_bytes);
+        let retention = retention(config, total_bytes, segment_bytes);
         Ok(DiskLimits { segment_bytes, snapshot_records, snapshot_bytes, snapshots_kept, retention })
     }
 
@@ -135,14 +138,14 @@ impl DiskLimits {
     }
 }
 
-fn retention(config: &Config, total_bytes: u64) -> Retention {
+fn retention(config: &Config, total_bytes: u64, segment_bytes: u64) -> Retention {
     if config.log_retention.is_zero() {
         return Retention::default();
     }
     Retention {
         duration_ms: config.log_retention.as_millis().try_into().unwrap_or(u64::MAX),
         bytes_max: config.log_retention_bytes.unwrap_or((total_bytes / ARCHIVE_DIVISOR).min(ARCHIVE_BYTES_MAX)),
-        free_bytes_min: (total_bytes / FREE_DIVISOR).min(FREE_BYTES_MAX),
+        free_bytes_min: (total_bytes / FREE_DIVISOR).min(FREE_BYTES_MAX).max(FREE_SEGMENTS_MIN * segment_bytes),
     }
 }
 

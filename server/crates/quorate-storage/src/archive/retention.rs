@@ -45,17 +45,17 @@ impl Retention {
         let bytes_of = |bases: &[Base]| {
             bases.iter().map(|base| base.bytes).sum::<u64>() + bases.first().map_or(0, |oldest| log_after(oldest.zxid))
         };
+        let bytes_max = self.bytes_max.min((bytes_of(bases) + free_bytes).saturating_sub(self.free_bytes_min));
         let mut kept: Vec<Base> = Vec::new();
         for base in bases {
             let is_a_step = |last: &Base| {
                 base.time_ms.abs_diff(last.time_ms) >= self.duration_ms / TIME_STEPS
-                    || log_after(last.zxid) - log_after(base.zxid) >= base.bytes.max(self.bytes_max / SPACE_STEPS)
+                    || log_after(last.zxid) - log_after(base.zxid) >= base.bytes.max(bytes_max / SPACE_STEPS)
             };
             if kept.last().is_none_or(is_a_step) {
                 kept.push(*base);
             }
         }
-        let bytes_max = self.bytes_max.min((bytes_of(bases) + free_bytes).saturating_sub(self.free_bytes_min));
         let expired_ms = now_ms.saturating_sub_unsigned(self.duration_ms);
         while !kept.is_empty() {
             let next_ms = kept.get(1).map_or(end_ms, |next| next.time_ms);
@@ -103,6 +103,15 @@ mod tests {
             let ages = ages_after(hours, 500, 1_000);
             assert!((16..=18).contains(&ages[0]), "{hours}: {ages:?}");
         }
+    }
+
+    #[test]
+    fn steps_follow_the_free_space_if_that_is_the_limit() {
+        let retention = Retention { bytes_max: u64::MAX, ..THREE_DAYS };
+        let bases = Vec::from_iter((1..=20).map(|zxid| Base { zxid: Zxid(zxid), time_ms: 0, bytes: 10 }));
+        let segments = Vec::from_iter((2..=21).map(|zxid| (Zxid(zxid), 500)));
+        let kept = retention.select(&bases, &segments, 0, 0, 0);
+        assert_eq!(kept[0].zxid, Zxid(4));
     }
 
     #[test]

@@ -179,7 +179,7 @@ fn reserve_fits_snapshot_on_full_disk() {
     let header = model.snapshot_header(last);
     let info = write_snapshot(&storage, &header).unwrap();
     storage.snapshots.add(info);
-    let oldest = storage.snapshots.purge_all_but_newest().unwrap();
+    let oldest = storage.snapshots.purge_all_but_newest(Disposal::Remove).unwrap();
     assert_eq!(oldest, Some(last));
     storage.log.purge(last, Disposal::Remove).unwrap();
     model.snapshots.insert(last);

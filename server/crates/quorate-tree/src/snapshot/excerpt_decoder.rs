@@ -1,15 +1,20 @@
 //! `ExcerptDecoder`: decodes the znodes of one scope from a snapshot, and skips the rest.
 //!
 //! Without the other znodes, it cannot verify the digest. It is for files whose checksums are verified.
+//!
+//! The record of an ACL comes before the znodes that have it, and all ACLs of a tree can take more memory than the
+//! scope. So the decoder keeps only the first ones, and asks for a second pass if a znode needs another.
 
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::ops::ControlFlow;
 
 use quorate_types::{Acl, Timeline};
 
 use super::SnapshotError;
 use super::record::{self, Fields, Header, Kind, ZnodeRecord};
-use crate::excerpt::{Excerpt, Part};
+use crate::excerpt::{Excerpt, Part, Scope};
 use crate::znode::{self, NewZnode, Znode};
 
 /// Estimated memory of an ACL besides the bytes of its record.
@@ -18,9 +23,16 @@ const ACL_EXTRA_BYTES: usize = 256;
 #[derive(Debug)]
 pub struct ExcerptDecoder {
     excerpt: Excerpt,
-    /// By number. Any later znode may have any of them.
-    acls: Vec<Acl>,
-    acl_bytes: usize,
+    hash_seed: u64,
+    /// By number.
+    acls: BTreeMap<u32, Acl>,
+    acl_count: u32,
+    /// The numbers of the ACLs that znodes in the scope have, as far as an earlier pass or this one has found them.
+    needed: BTreeSet<u32>,
+    lacks_acl: bool,
+    /// The memory of the ACLs that are kept in case they are needed.
+    spare_bytes: usize,
+    spare_bytes_max: usize,
     /// The path of the last znode in the scope; empty for the root.
     path: String,
     /// The lengths of that path and of the paths of its ancestors, by depth.
@@ -30,13 +42,17 @@ pub struct ExcerptDecoder {
 }
 
 impl ExcerptDecoder {
-    /// `empty` is [new](Excerpt::new).
     #[must_use]
-    pub fn new(empty: Excerpt) -> ExcerptDecoder {
+    pub fn new(scope: Scope, hash_seed: u64, spare_bytes_max: usize) -> ExcerptDecoder {
         ExcerptDecoder {
-            excerpt: empty,
-            acls: alloc::vec![Acl::OPEN],
-            acl_bytes: 0,
+            excerpt: Excerpt::new(scope, hash_seed),
+            hash_seed,
+            acls: BTreeMap::from([(0, Acl::OPEN)]),
+            acl_count: 1,
+            needed: BTreeSet::new(),
+            lacks_acl: false,
+            spare_bytes: 0,
+            spare_bytes_max,
             path: String::new(),
             path_lens: Vec::new(),
             partial_record: Vec::new(),
@@ -60,20 +76,26 @@ impl ExcerptDecoder {
         Ok(())
     }
 
+    /// Returns the excerpt, or the decoder for a second pass over the same stream.
+    ///
     /// # Errors
-    /// [`SnapshotError::Incomplete`].
-    pub fn finish(mut self) -> Result<Excerpt, SnapshotError> {
+    /// [`SnapshotError`].
+    pub fn finish(mut self) -> Result<ControlFlow<Excerpt, ExcerptDecoder>, SnapshotError> {
         if !self.is_complete {
             return Err(SnapshotError::Incomplete);
         }
+        if self.lacks_acl {
+            let second = ExcerptDecoder::new(self.excerpt.scope, self.hash_seed, 0);
+            return Ok(ControlFlow::Continue(ExcerptDecoder { needed: self.needed, ..second }));
+        }
         self.excerpt.tree.load_quotas();
         self.excerpt.tree.load_tenants();
-        Ok(self.excerpt)
+        Ok(ControlFlow::Break(self.excerpt))
     }
 
     #[must_use]
     pub fn memory_in_use(&self) -> usize {
-        self.excerpt.tree.memory_in_use() + self.acl_bytes
+        self.excerpt.tree.memory_in_use() + self.spare_bytes
     }
 
     fn decode_record(&mut self, kind: Kind, mut fields: Fields<'_>) -> Result<(), SnapshotError> {
@@ -84,8 +106,14 @@ impl ExcerptDecoder {
                 self.excerpt.tree.last_time_ms = header.last_time_ms;
             }
             Kind::Acl => {
-                self.acl_bytes += ACL_EXTRA_BYTES + fields.0.len();
-                self.acls.push(record::read_acl(&mut fields)?);
+                let is_spare = self.spare_bytes < self.spare_bytes_max;
+                if is_spare {
+                    self.spare_bytes += ACL_EXTRA_BYTES + fields.0.len();
+                }
+                if is_spare || self.needed.contains(&self.acl_count) {
+                    self.acls.insert(self.acl_count, record::read_acl(&mut fields)?);
+                }
+                self.acl_count += 1;
             }
             Kind::Znode => self.decode_znode(&ZnodeRecord::read(&mut fields)?)?,
             Kind::End => self.is_complete = true,
@@ -113,7 +141,12 @@ impl ExcerptDecoder {
 
         let kind = znode::kind_from_parts(record.kind_tag, record.kind_value);
         let kind = kind.ok_or(SnapshotError::Invalid("unknown kind of znode"))?;
-        let acl = self.acls.get(record.acl as usize).ok_or(SnapshotError::Invalid("unknown ACL number"))?;
+        if record.acl >= self.acl_count {
+            return Err(SnapshotError::Invalid("unknown ACL number"));
+        }
+        self.needed.insert(record.acl);
+        self.lacks_acl |= !self.acls.contains_key(&record.acl);
+        let acl = self.acls.get(&record.acl).unwrap_or(&self.acls[&0]);
         let data = record.data.filter(|_| part != Part::Name);
         self.excerpt.open_session_once(kind.owner());
         let tree = &mut self.excerpt.tree;

@@ -240,15 +240,20 @@ impl Run {
     /// Answers from the last snapshot that covers the question, or else from the oldest one.
     fn replay(&self, question: &Question, caller: &Caller) -> Result<Vec<Delivery>, Code> {
         let decode = |(zxid, bytes): &(Zxid, Vec<u8>)| {
-            let empty = Excerpt::new(question.scope(), 1);
+            let scope = question.scope(caller, Some(Arc::clone(self.server.replica.tree().tenants())));
             if *zxid == Zxid::ZERO {
-                return empty;
+                return Excerpt::new(scope, 1);
             }
-            let mut decoder = ExcerptDecoder::new(empty);
-            for chunk in bytes.chunks(1_000) {
-                decoder.push(chunk).unwrap();
+            let mut decoder = ExcerptDecoder::new(scope, 1, bytes.len() % 4 * 500);
+            loop {
+                for chunk in bytes.chunks(1_000) {
+                    decoder.push(chunk).unwrap();
+                }
+                decoder = match decoder.finish().unwrap() {
+                    core::ops::ControlFlow::Break(excerpt) => return excerpt,
+                    core::ops::ControlFlow::Continue(second_pass) => second_pass,
+                };
             }
-            decoder.finish().unwrap()
         };
         let covers = |excerpt: &Excerpt| {
             question

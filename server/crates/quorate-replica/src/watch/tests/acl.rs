@@ -46,7 +46,7 @@ fn events_are_sent_only_to_callers_that_may_read() {
     check(
         Node,
         "/s",
-        &["1: w1 events@1 +/s=x", "1: w1 events@3 =/s=z<x", "1: w1 events@4 =/s=a<z", "2: w1 events@4 =/s=a<z"],
+        &["1: w1 events@1 +/s=x", "1: w1 events@3 =/s=z<x", "1: w1 events@4 =/s=a<z", "2: w1 events@4 =/s=a"],
     );
     check(Node, "/o/s", &["1: w1 events@2 +/o/s=y", "1: w1 events@3 =/o/s=z<y", "1: w1 events@5 -/o/s<z"]);
     // Children of /s need access to /s. Children of /o are visible, but their data may not be.
@@ -70,7 +70,7 @@ fn events_are_sent_only_to_callers_that_may_read() {
             "1: w1 events@4 =/s=a<z =/o=b",
             "1: w1 events@5 -/o/s<z -/s/open",
             "2: w1 events@2 +/s/open +/o",
-            "2: w1 events@4 =/s=a<z =/o=b",
+            "2: w1 events@4 =/s=a =/o=b",
             "2: w1 events@5 -/s/open",
         ],
     );

@@ -295,6 +295,19 @@ fn failed_purge_delays_no_write_and_is_repeated() {
 }
 
 #[test]
+fn archive_gives_way_to_a_full_disk_but_not_to_too_many_open_files() {
+    let mut fixture = Fixture::new();
+    fixture.work.archives = true;
+    fixture.set_too_many_files(CERTAIN);
+    fixture.idle();
+    assert!(fixture.work.is_low() && !fixture.work.segments.lock().lacks_space);
+    fixture.set_too_many_files(0);
+    fixture.fill_the_disk();
+    fixture.idle();
+    assert!(fixture.work.segments.lock().lacks_space);
+}
+
+#[test]
 fn too_many_open_files_are_not_reported_as_a_full_disk() {
     let mut fixture = Fixture::new();
     fixture.set_too_many_files(CERTAIN);
