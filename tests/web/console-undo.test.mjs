@@ -140,6 +140,26 @@ test("a removed reader does not come back with the znodes", async (t) => {
   await assert.rejects(new Client(server.http, bob).send("GET", "tree/billing"), /NO_AUTH|403/);
 });
 
+test("a deleted parent above the znode is a conflict, and comes back without its removed reader", async (t) => {
+  const { server, ann, bob } = await startShop(t);
+  const client = new Client(server.http, ann);
+  const owner = [{ scheme: "jwt", id: "local/ann", perms: "cdrwa" }];
+  const acl = [...owner, { scheme: "jwt", id: "local/bob", perms: "r" }];
+  await client.multi(["/team", "/team/key"].map((path) => ({ op: "create", path, data: "secret", acl })));
+  await client.delete("/team/key");
+  await client.send("PUT", "acls/team", { acl: owner });
+  await client.delete("/team");
+  const page = await openConsole(t, server.http, "#/tree/team/key?tab=history");
+  await signIn(page, ann);
+  await undoButtons(page).first().click();
+  await shows(page, "changed again: /team by jwt:local/ann");
+  await undoAllButtons(page).first().click();
+  await confirm(page, 2, 0, 0);
+  for (const path of ["team", "team/key"]) {
+    await assert.rejects(new Client(server.http, bob).send("GET", `tree/${path}`), /NO_AUTH|403/);
+  }
+});
+
 test("a filter finds a mistake among heartbeats, and the log has it when the memory does not", async (t) => {
   const { server, ann, bob } = await startShop(t, "--history-bytes=1MiB");
   const [anns, bobs] = [ann, bob].map((token) => new Client(server.http, token));

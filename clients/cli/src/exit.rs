@@ -53,6 +53,8 @@ pub enum Failure {
         /// The timeout error.
         error: Error,
     },
+    /// `undo` would destroy later changes. The text lists them, and says what to do.
+    Conflict(String),
     /// Invalid arguments.
     Usage(String),
     /// Other failure. The text has the cause and what to do.
@@ -97,6 +99,7 @@ impl Failure {
             Failure::NoQuorum { .. } => exit_code(Reason::Unavailable),
             Failure::Usage(_) => 2,
             Failure::Other(_) => 1,
+            Failure::Conflict(_) => 4,
             Failure::WaitTimeout(_) => 7,
             Failure::Lost(_) => 8,
             Failure::Ended { code, .. } => *code,
@@ -119,6 +122,7 @@ impl Failure {
             },
             Failure::Usage(message) => ErrorDocument::other("USAGE", message),
             Failure::Other(message) => ErrorDocument::other("FAILED", message),
+            Failure::Conflict(message) => ErrorDocument::other("BAD_VERSION", message),
             Failure::WaitTimeout(message) => ErrorDocument::other("IN_VAIN", message),
             Failure::Lost(message) => ErrorDocument::other("LOST", message),
             Failure::Ended { message, .. } => ErrorDocument::other("ENDED", message.as_deref().unwrap_or_default()),
@@ -242,8 +246,10 @@ fn advice(error: &Error) -> Option<&'static str> {
         }
         Reason::ConnectionLost | Reason::Unavailable => "retry, or use another server with --server",
         Reason::Timeout | Reason::DeadlineExceeded => "retry, or wait longer with --timeout",
-        // The error for a tree of the past names its top, and says what to do.
-        Reason::Compacted if error.path().is_none() => "use --initial instead of --from",
+        // The errors about the past name a path or an option, and say what to do.
+        Reason::Compacted if error.path().is_none() && !error.message().contains(" --") => {
+            "use --initial instead of --from"
+        }
         Reason::ReconfigInProgress => "`quorate members` shows its progress",
         Reason::RestoreInProgress => "wait until it has finished; an interrupted restore is cancelled after 30 s",
         Reason::ServersNotReady => "`quorate members` shows which servers are connected and how far they are behind",
@@ -296,7 +302,11 @@ impl fmt::Display for Failure {
                 }
                 error
             }
-            Failure::Usage(text) | Failure::Other(text) | Failure::WaitTimeout(text) | Failure::Lost(text) => {
+            Failure::Usage(text)
+            | Failure::Other(text)
+            | Failure::Conflict(text)
+            | Failure::WaitTimeout(text)
+            | Failure::Lost(text) => {
                 return f.write_str(text);
             }
             Failure::Ended { message, .. } => return f.write_str(message.as_deref().unwrap_or_default()),

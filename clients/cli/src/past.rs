@@ -4,7 +4,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::Args;
 use quorate_client::PointInTime;
-use quorate_json::parse_rfc3339;
+use quorate_json::{Timestamp, parse_rfc3339};
 
 use crate::document::{hex, parse_id};
 use crate::exit::Failure;
@@ -16,12 +16,19 @@ use crate::exit::Failure;
 pub struct Past {
     /// Use the state just before this transaction or time: 0x100000007, 2026-11-21T09:08:35Z, or 10m for ten minutes
     /// ago
-    #[arg(long, value_name = "ZXID|TIME", value_parser = parse_point)]
-    pub before: Option<PointInTime>,
+    #[arg(long, value_name = "ZXID|TIME", value_parser = parse_named)]
+    before: Option<Named>,
 
     /// Use the state just after this transaction, or at this time
-    #[arg(long, visible_aliases = ["to", "to-time"], value_name = "ZXID|TIME", value_parser = parse_point)]
-    pub at: Option<PointInTime>,
+    #[arg(long, visible_aliases = ["to", "to-time"], value_name = "ZXID|TIME", value_parser = parse_named)]
+    at: Option<Named>,
+}
+
+/// A point as the user has named it.
+#[derive(Clone, Copy, Debug)]
+struct Named {
+    point: PointInTime,
+    is_age: bool,
 }
 
 /// The zxid of the first record of every ensemble.
@@ -40,23 +47,46 @@ pub(crate) fn check_zxid(point: PointInTime) -> Result<(), Failure> {
 }
 
 impl Past {
+    /// The point that `--before` names.
+    #[must_use]
+    pub fn before(self) -> Option<PointInTime> {
+        self.before.map(|named| named.point)
+    }
+
+    /// The point that either option names.
+    pub(crate) fn named(self) -> Option<PointInTime> {
+        self.before.or(self.at).map(|named| named.point)
+    }
+
+    /// If the point was named by its age: the option that names the same point in every run.
+    pub(crate) fn age_as_time(self) -> Option<String> {
+        let Named { point: PointInTime::TimeMs(time_ms), is_age: true } = self.before.or(self.at)? else { return None };
+        let option = if self.before.is_some() { "--before" } else { "--at" };
+        Some(format!("{option} {}", Timestamp(time_ms)))
+    }
+
     /// As [`Past::point`], for asking a server.
     pub(crate) fn checked_point(self) -> Result<Option<PointInTime>, Failure> {
         // The state at the first record is the oldest one that an error can name.
-        let named = self.before.or(self.at.filter(|at| *at != PointInTime::Zxid(FIRST_ZXID)));
-        named.map(check_zxid).transpose()?;
+        if self.point() != Some(PointInTime::Zxid(FIRST_ZXID)) {
+            self.named().map(check_zxid).transpose()?;
+        }
         Ok(self.point())
     }
 
     /// The last point that belongs to the state; `None` if no option is given.
     #[must_use]
     pub fn point(self) -> Option<PointInTime> {
-        match self.before {
+        match self.before() {
             Some(PointInTime::Zxid(zxid)) => Some(PointInTime::Zxid(zxid.saturating_sub(1))),
             Some(PointInTime::TimeMs(time_ms)) => Some(PointInTime::TimeMs(time_ms - 1)),
-            None => self.at,
+            None => self.named(),
         }
     }
+}
+
+fn parse_named(text: &str) -> Result<Named, String> {
+    Ok(Named { point: parse_point(text)?, is_age: parse_age(text).is_some() })
 }
 
 pub(crate) fn parse_point(text: &str) -> Result<PointInTime, String> {

@@ -44,7 +44,7 @@ pub(super) struct ReplayLimit {
 impl From<Past> for ReplayLimit {
     fn from(past: Past) -> ReplayLimit {
         let none = ReplayLimit { before: None, to: None, to_time: None };
-        match (past.before, past.point()) {
+        match (past.before(), past.point()) {
             (Some(PointInTime::Zxid(zxid)), _) => ReplayLimit { before: Some(Zxid(zxid)), ..none },
             (_, Some(PointInTime::Zxid(zxid))) => ReplayLimit { to: Some(Zxid(zxid)), ..none },
             (_, Some(PointInTime::TimeMs(time_ms))) => ReplayLimit { to_time: Some(time_ms), ..none },

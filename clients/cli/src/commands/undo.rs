@@ -41,7 +41,7 @@ Examples:
   quorate undo /app --only 0x100000007     that transaction; safe to repeat
   quorate undo /app                        the last change at or below /app
   quorate undo /app --before 0x100000007   that transaction, and all later ones
-  quorate undo /app --before 12h --author jwt:corp/deploy --exclude queue
+  quorate undo /app --before 0x100000007 --author jwt:corp/ci --exclude queue
   quorate undo /app --before 10m --dry-run --show-values
 
 It shows what it would write, and asks. Then it writes all of that in one
@@ -112,10 +112,14 @@ impl Undo {
     ) -> Result<(), Failure> {
         let top = &self.path;
         let selection = self.selection.below(top)?;
-        let first_only = selection.only.iter().min().map(|zxid| PointInTime::Zxid(*zxid));
-        let named = first_only.or(self.past.before).or(self.past.at);
-        named.map(check_zxid).transpose()?;
-        let point = Past { before: first_only.or(self.past.before), ..self.past }.point();
+        let first_only = selection.only.iter().min();
+        first_only.map(|zxid| PointInTime::Zxid(*zxid)).or(self.past.named()).map(check_zxid).transpose()?;
+        if let (Some(_), Some(fixed)) = (&selection.author, self.past.age_as_time()) {
+            // A later run could miss the mistake, and take back only the first run's undo.
+            let reason = "--author needs a zxid or a time, because an age names another point in each run";
+            return Err(Failure::Usage(format!("{reason}: use {fixed}")));
+        }
+        let point = first_only.map(|zxid| PointInTime::Zxid(zxid - 1)).or(self.past.point());
         let present = Present::read(client, top).await?;
         let (earlier, last) = match point {
             Some(point) if selection.chooses_txns() => {
@@ -193,11 +197,14 @@ impl Undo {
 
         // A closed output counts as a success, so its error must not come before the writing.
         let printed = self.print_plan(&plan, source, printer);
+        if !printer.is_json() && !plan.changes.is_empty() {
+            earlier.changes.transactions.point_to_earlier_batch(client, &self.path, present, &source.selection).await;
+        }
         earlier.warn_of_omissions();
         output::warn_of_exposure(&plan, present, true);
         let warning = "warning: the ACLs that come back grant more than the protected subtree around them does";
         print_list(warning, &destination.gains(&created));
-        if !earlier.changes.is_complete && created.iter().any(|znode| znode.acl.is_some()) {
+        if !earlier.changes.is_complete && !created.is_empty() {
             print_message(
                 "warning: the history does not reach back that far, so access that was taken away since may come back",
             );

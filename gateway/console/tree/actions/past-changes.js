@@ -37,19 +37,19 @@ export function isUndoable(change) {
 }
 
 /** Reads the changes after the transaction `at`, newest first. @param {string} top @param {bigint} at */
-export async function changesAfter(top, at) {
+export async function changesAfter(top, at, { recursive = true } = {}) {
   /** @type {Api.PastChange[]} */
   const changes = [];
   /** @type {string | null | undefined} */
   let page_token;
   do {
-    const query = { recursive: true, limit: 1000, page_token };
+    const query = { recursive, limit: 1000, page_token };
     // Older servers have only their memory.
     const page = await getHistory(top, { ...query, from_disk: true, since: String(at) }).catch((error) =>
       isProblem(error, "UNIMPLEMENTED") ? getHistory(top, query) : Promise.reject(error),
     );
     const later = page.changes.filter(({ zxid }) => BigInt(zxid) > at);
-    changes.push(...later);
+    changes.push(...later.map((change) => ({ path: top, ...change })));
     if (changes.length > CHANGES_MAX) {
       throw new Error(`more than ${format.number(CHANGES_MAX)} changes have followed here: use \`quorate undo\``);
     }

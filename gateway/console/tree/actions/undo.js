@@ -76,6 +76,8 @@ async function planUndo(top, at, withLater) {
   const then = await readOwn(top, { for_copy: true, at: String(at), from_disk: true });
   const changes = await changesAfter(top, at);
   const chosen = changes.filter((change) => isUndoable(change) && (withLater || BigInt(change.zxid) === at + 1n));
+  const above = await placesAbove([{ path: top }]);
+  for (const path of above.missing) changes.push(...(await changesAfter(path, at, { recursive: false })));
   const touched = new Set(chosen.map(({ path }) => path));
   const isChosen = (/** @type {string} */ path) => withLater || touched.has(path);
   if (!withLater) checkConflicts(changes, at + 1n, touched, then.znodes, now.znodes);
@@ -91,7 +93,7 @@ async function planUndo(top, at, withLater) {
     const isLasting = isPersistent(znode) || present.get(znode.path)?.stat.czxid === znode.stat.czxid;
     return isLasting && isChosen(znode.path) && isTouchable(znode.path);
   });
-  const { wanted, narrowed } = await withAncestors(top, at, then.znodes, needed, present, changes);
+  const { wanted, narrowed } = await withAncestors(top, at, then.znodes, needed, present, changes, above);
   const pairs = wanted.map((after) => ({ path: after.path, before: present.get(after.path), after }));
   const created = pairs.filter(({ before }) => !before);
   const changed = pairs.filter(({ path, before, after }) => before && isChosen(path) && takesValue(before, after));
@@ -161,8 +163,17 @@ function checkConflicts(changes, zxid, touched, then, present) {
   const differing = [...touched].flatMap((path = "/") => (isAsItWas(path) ? [] : [path]));
   const missingParents = differing.flatMap(lineageOf).filter((path) => !present.has(path) && !touched.has(path));
   const needed = new Set([...differing, ...missingParents]);
-  const later = changes.filter((change) => BigInt(change.zxid) > zxid && isUndoable(change));
+  // Libraries create empty containers as parents, but a value in one is somebody's work.
+  const hasWritten = (/** @type {Api.PastChange} */ { type, mode, stat }) =>
+    type !== "deleted" && mode !== "persistent" && stat.data_length > 0;
+  const later = changes.filter((change) => BigInt(change.zxid) > zxid && (isUndoable(change) || hasWritten(change)));
   const conflicts = new Map(later.flatMap(({ path = "/", author }) => (needed.has(path) ? [[path, author]] : [])));
+  // The caller may not have been allowed to see the last change.
+  const seen = new Set(changes.map(({ path, zxid }) => `${BigInt(zxid)}${path}`));
+  for (const path of differing.filter((path) => !conflicts.has(path))) {
+    const stat = present.get(path)?.stat;
+    if (stat && !seen.has(`${BigInt(stat.mzxid)}${path}`)) conflicts.set(path, null);
+  }
   if (conflicts.size === 0) return;
   const named = [...conflicts].slice(0, CONFLICTS_MAX).map(([path, author]) => `${path} by ${authorName(author)}`);
   const more = conflicts.size > CONFLICTS_MAX ? ", and more" : "";
@@ -214,11 +225,10 @@ function exposes(present, { acl: then = OPEN }, at) {
 /**
  * Adds the parents of the `needed` znodes, also those above the top that were deleted with it.
  * @param {string} top @param {bigint} at @param {Znodes} subtree @param {Api.TreeNode[]} needed
- * @param {Znodes} present @param {Api.PastChange[]} changes
+ * @param {Znodes} present @param {Api.PastChange[]} changes @param {Awaited<ReturnType<typeof placesAbove>>} above
  */
-async function withAncestors(top, at, subtree, needed, present, changes) {
+async function withAncestors(top, at, subtree, needed, present, changes, { places, missing }) {
   if (needed.length === 0) return { wanted: [], narrowed: [] };
-  const { places, missing } = await placesAbove([{ path: top }]);
   const nearest = present.has(top) ? top : parentOf(missing[0] ?? top);
   // The other ancestors tell whether the top was in a protected subtree. That is not worth a pass over the log.
   const ancestors = [];
@@ -230,7 +240,9 @@ async function withAncestors(top, at, subtree, needed, present, changes) {
   }
   const paths = new Set(["/", ...needed.flatMap(({ path }) => lineageOf(path))]);
   const earlier = [...ancestors, ...subtree.values()].filter(({ path }) => paths.has(path));
-  const existing = new Map([...places, ...present].map(([path, { acl }]) => [path, acl]));
+  const root = await getTree(nearest, { depth: 0 }).catch(ignore("NO_AUTH"));
+  const czxidOf = (/** @type {string} */ path) => (path === nearest ? root?.znodes[0] : present.get(path))?.stat.czxid;
+  const existing = new Map([...places, ...present].map(([path, { acl }]) => [path, { acl, czxid: czxidOf(path) }]));
   const { znodes, narrowed } = await withoutLostAccess(top, earlier, existing, changes);
   const copies = await portable(znodes, { keepsInDoubt: true });
   return { wanted: copies.filter(({ path }) => isWithin(path, top) || missing.includes(path)), narrowed };

@@ -134,7 +134,8 @@ export function historyTab(root, subject, tabSignal) {
         author && authorView(author),
         h.span({ class: "grow" }),
         may.write() &&
-          changes.some(isUndoable) && [undoButton("Undo this change", false), undoButton("Undo from here on", true)],
+          changes.some(isUndoable) &&
+          h.div({ class: "row" }, undoButton("Undo this change", false), undoButton("Undo from here on", true)),
       ),
       h.p({ class: "muted" }, "zxid ", h.code(zxid), `: ${mayGoOn ? "at least " : ""}${counts}`),
       h.ol({ class: "history" }, await Promise.all(matching.slice(0, length).map((change) => item(change, all)))),

@@ -153,6 +153,43 @@ async fn log_hides_what_the_memory_would_hide() {
 }
 
 #[tokio::test]
+async fn backup_serves_an_undo_that_no_log_reaches_and_warns_of_lost_access() {
+    let server = Server::start_with(quorate_tests::harness::ServerOptions {
+        arguments: SMALL.split(' ').map(str::to_owned).collect(),
+        ..Default::default()
+    });
+    let it = &Terminal::of(&server);
+    it.all_ok(&["put /app/key good", "backup saved", "delete /app/key"]);
+    while it.run("history /app/key --since 1h").stdout.contains("deleted") {
+        write_megabytes(it, 4).await;
+    }
+    check(it.run("undo /app --backup saved --yes"), 0, "access that was taken away since may come back");
+}
+
+#[tokio::test]
+async fn large_acls_values_and_restores_of_a_tenant_do_not_affect_others() {
+    let Shop { server, operator, ann, files, .. } = &Shop::start_with("--history-bytes 1MiB --log-retention 1h");
+    let outsider = Terminal::with_token(server, files, "otto --scope cluster:read,znode:read,znode:write");
+    operator.ok("tenant create bank");
+    let eve = &Terminal::with_token(server, files, "eve --tenant bank");
+    let client = client_of(eve);
+    for number in 0..1_050 {
+        let entry = |index| format!("jwt:local/{number}-{index}-{}:r", "x".repeat(480));
+        let acl: quorate_client::Acl = Vec::from_iter((0..128).map(entry)).join(",").parse().unwrap();
+        client.create(format!("/{number}"), "").acl(acl).await.unwrap();
+    }
+    ann.ok("create /key private auth::cdrwa");
+    outsider.ok("create /own public");
+    operator.ok("backup saved");
+    ann.ok("set /key later");
+    let then = ann.last_zxid();
+    write_megabytes(eve, 2).await;
+    assert!(ann.ok(&format!("export / --before {then}")).contains("private"));
+    operator.all_ok(&["tenant suspend shop", "restore saved --tenant shop --from /tenants/shop --yes"]);
+    assert!(outsider.ok(&format!("export / --at {then}")).contains("public"));
+}
+
+#[tokio::test]
 async fn history_begins_anew_at_a_restore() {
     let Shop { operator, ann, .. } = &Shop::start_with(SMALL);
     operator.all_ok(&["put /own 1", "backup saved"]);

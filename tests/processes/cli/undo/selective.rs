@@ -151,6 +151,73 @@ fn removed_reader_does_not_come_back_with_the_znodes() {
     check(bob.run("get /plain/key"), 5, "");
 }
 
+#[test]
+fn lost_access_stays_lost_if_parents_were_deleted_or_znodes_were_created_again() {
+    let Shop { ann, bob, .. } = &Shop::start();
+    let (own, shared) = ("jwt:local/ann:cdrwa", "jwt:local/ann:cdrwa,jwt:local/bob:r");
+    let cases = [
+        (shared, format!("setAcl TOP {own}; delete TOP")),
+        (shared, format!("delete TOP; create TOP x {own}")),
+        (shared, format!("create TOP/key x {own}; delete TOP/key")),
+        ("world:anyone:cdrwa", format!("setAcl TOP {own}")),
+        ("world:anyone:cdrwa", "protect TOP; delete TOP".to_owned()),
+    ];
+    for (number, (acl, later)) in cases.iter().enumerate() {
+        let top = format!("/{number}");
+        ann.all_ok(&[&format!("create {top} x {acl}"), &format!("create {top}/key good {acl}")]);
+        ann.ok(&format!("delete {top}/key"));
+        let deletion = ann.last_zxid();
+        ann.all_ok(&Vec::from_iter(later.replace("TOP", &top).split("; ")));
+        check(ann.run(&format!("undo {top}/key --before {deletion} --yes")), 0, "without the access");
+        assert_eq!(values(ann, [&format!("{top}/key")]), ["good"]);
+        check(bob.run(&format!("get {top}/key")), 5, "");
+    }
+
+    // Whoever creates a znode again gains nothing by its ACL.
+    ann.all_ok(&[&format!("create /secret good {shared}"), "delete /secret"]);
+    let deletion = ann.last_zxid();
+    bob.all_ok(&["create /secret x jwt:local/bob:cdrwa,jwt:local/ann:cdrwa,jwt:local/eve:r", "delete /secret"]);
+    ann.ok(&format!("undo /secret --before {deletion} --yes"));
+    assert!(!ann.ok("getAcl /secret").contains("eve"));
+}
+
+#[test]
+fn container_with_a_value_and_a_deleted_ancestor_are_conflicts() {
+    let Shop { ann, bob, .. } = &Shop::start();
+    ann.all_ok(&["put /app/key anns", "put /app/dir/key 1", "delete /app/key"]);
+    let first = ann.last_zxid();
+    ann.ok("delete /app/dir/key");
+    let second = ann.last_zxid();
+    bob.all_ok(&["create -c /app/key bobs", "create /app/key/child", "delete /app/dir"]);
+    let third = ann.last_zxid();
+    check(ann.run(&format!("undo /app --only {first} --yes")), 4, "1 znode since:\n  /app/key zxid=");
+    let output = ann.run(&format!("undo /app/dir/key --only {second} --yes"));
+    assert!(!output.stderr.contains("--exclude"), "{output:?}");
+    check(output, 4, &format!("  /app/dir zxid={third}"));
+    check(ann.run(&format!("undo /app/dir/key --only {second},{third} --yes")), 0, "2 created");
+}
+
+#[test]
+fn undo_warns_or_refuses_where_it_may_not_do_what_the_user_means() {
+    let Shop { ann, bob, .. } = &Shop::start();
+    ann.all_ok(&["put /app/a 1", "put /app/b 1", "delete /app/a", "delete /app/b"]);
+    let start = ann.last_zxid();
+    for option in ["--before", "--only"] {
+        let hint = format!("has deleted znodes here, too: to undo it, pass its zxid to {option}");
+        check(ann.run(&format!("undo /app {option} {start} --dry-run")), 0, &hint);
+    }
+    check(ann.run(&format!("undo /app --at {start} --exclude ./a")), 2, "no such znode");
+    check(ann.run("undo /app --before 1m --author jwt:local/ann"), 2, "use --before 20");
+
+    ann.all_ok(&["create /app/bad", "undo /app --yes"]);
+    check(ann.run("undo /app --dry-run"), 0, "looks like an undo");
+
+    ann.ok("create /app/dir");
+    bob.ok("create /app/dir/key");
+    ann.ok("delete /app/dir/key");
+    check(ann.run(&format!("undo /app --at {start} --author jwt:local/ann --yes")), 0, "1 created, 0 updated, 0 del");
+}
+
 #[tokio::test]
 async fn secret_that_is_replaced_while_its_znode_opens_stays_secret() {
     let Shop { server, ann, bob, .. } = &Shop::start();

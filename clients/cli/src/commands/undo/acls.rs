@@ -51,11 +51,12 @@ pub(super) fn check_digests(created: &[ImportedZnode]) -> Result<(), Failure> {
 /// Refuses to put a private value, or the content of a protected subtree, where others could read it.
 pub(super) fn check_privacy(plan: &Plan<'_>, earlier: &Earlier, present: &Present) -> Result<(), Failure> {
     let refuse = |path: &str, then: &str, remedy: &str| {
+        // Without a point, the next run would take the change of the ACL for the last one.
+        let point = if earlier.is_partial { String::new() } else { format!(" with --at {}", hex(earlier.zxid)) };
         Err(Failure::Other(format!(
             "{} was {then} at that point, and its present ACL would show the earlier content to others; use `quorate \
-             {remedy}` on it, and then repeat this command with --at {}",
+             {remedy}` on it, and then repeat this command{point}",
             escape_line(path),
-            hex(earlier.zxid)
         )))
     };
     let is_protected = |acl: &Option<Acl>| acl.as_ref().is_some_and(Acl::is_for_subtree);

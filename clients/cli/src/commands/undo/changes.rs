@@ -1,6 +1,6 @@
 //! `Changes`: what has happened in a subtree since a point, summed up by txn and by path.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::ops::ControlFlow;
 
@@ -20,6 +20,12 @@ pub(super) struct Changes {
     pub(super) transactions: Transactions,
     /// Without the changes of ephemeral and of excluded znodes.
     pub(super) paths: BTreeMap<String, PathChanges>,
+    /// The same for the deleted ancestors of the subtree.
+    pub(super) above: BTreeMap<String, PathChanges>,
+    /// The chosen txns that have changed those ancestors.
+    chosen_above: BTreeSet<u64>,
+    /// The excluded paths at or below which something has changed.
+    pub(super) exclusions: BTreeSet<String>,
     /// Where the history begins, if that is after the point.
     cut_at: Option<Reach>,
     pub(super) is_complete: bool,
@@ -38,7 +44,7 @@ pub(super) struct PathChanges {
     pub(super) overwritten_by: Option<OtherTxn>,
     /// The first txn so far that is not chosen.
     pub(super) other: Option<OtherTxn>,
-    /// The deletions, newest first, but only the last one with a changed ACL and the first one.
+    /// The deletions, newest first, but only the last one and those of znodes whose ACLs were changed.
     pub(super) deletions: Vec<PastChange>,
 }
 
@@ -77,7 +83,23 @@ impl Changes {
         let ControlFlow::Continue(reach) = wanted.visit(client, add_page).await?;
         changes.is_complete = reach.covers(since);
         changes.cut_at = Some(reach).filter(|_| !changes.is_complete);
+        for ancestor in &present.missing_ancestors {
+            let at_path = changes.above.entry(ancestor.path.clone()).or_default();
+            let add_page = |page: &History| {
+                let chosen = (0..page.changes.len()).filter(|at| at_path.add(page, *at, present, selection));
+                changes.chosen_above.extend(chosen.map(|at| page.changes[at].zxid));
+                ControlFlow::<Infallible>::Continue(())
+            };
+            let wanted = disk_history::Changes { top: &ancestor.path, recursive: false, ..wanted };
+            let ControlFlow::Continue(reach) = wanted.visit(client, add_page).await?;
+            changes.is_complete &= reach.covers(since);
+        }
         Ok(changes)
+    }
+
+    /// The changes at a path in the subtree or above it.
+    pub(super) fn at(&self, path: &str) -> Option<&PathChanges> {
+        self.paths.get(path).or_else(|| self.above.get(path))
     }
 
     /// Returns the zxid of the first chosen txn, after checking that the history has all of them.
@@ -95,46 +117,63 @@ impl Changes {
             return Err(Failure::Other(format!("transaction {} names no author: {remedy}", hex(zxid))));
         }
         let zxids = &self.transactions.zxids;
-        let missing = selection.only.iter().find(|zxid| !zxids.contains(zxid));
-        let chosen = match (missing, zxids.last()) {
-            (None, Some(first)) => return Ok(*first),
-            (Some(zxid), _) => hex(*zxid),
-            (None, None) => format!("of {}", escape_line(selection.author.as_deref().unwrap_or_default())),
+        let missing = selection.only.iter().find(|zxid| !zxids.contains(zxid) && !self.chosen_above.contains(zxid));
+        if let (None, Some(first)) = (missing, zxids.last()) {
+            return Ok(*first);
+        }
+        let chosen = match missing.or(selection.only.first()) {
+            Some(zxid) => hex(*zxid),
+            None => format!("of {}", escape_line(selection.author.as_deref().unwrap_or_default())),
         };
+        let apart = if selection.exclude.is_empty() { "" } else { " and have not excluded" };
         Err(Failure::Other(format!(
             "nothing was changed: no transaction {chosen} has changed a persistent znode at or below {top} that you \
-             may read; `quorate history -R {top} --since 1d` shows the transactions and their authors"
+             may read{apart}; `quorate history -R {top} --since 1d` shows the transactions and their authors"
         )))
     }
 
     /// Takes the changes newest first.
     fn add(&mut self, page: &History, at: usize, present: &Present, selection: &Selection) {
         let event = &page.changes[at];
+        self.exclusions.extend(selection.exclusions_of(&event.path).cloned());
         if event.stat.is_ephemeral() || selection.excludes(&event.path) {
             return;
         }
-        let change = PastChange { zxid: event.zxid, kind: event.kind, stat: event.stat };
-        let path = self.paths.entry(event.path.clone()).or_default();
-        path.last_zxid = path.last_zxid.max(event.zxid);
-        if event.kind == EventKind::Deleted {
-            path.deletions.truncate(usize::from(path.deletions.first().is_some_and(|last| last.stat.aversion != 0)));
-            path.deletions.push(change);
-        }
-        if !is_undoable(page, at, present, selection) {
-            return;
-        }
-        let author = page.authors.get(at).and_then(Option::as_ref);
-        if author.is_none() {
+        if page.authors.get(at).is_none_or(Option::is_none) && is_undoable(page, at, present, selection) {
             self.without_author = Some(event.zxid);
         }
-        if selection.has_txn(event.zxid, author) {
-            path.first = Some(change);
-            path.overwritten_by.clone_from(&path.other);
+        if self.paths.entry(event.path.clone()).or_default().add(page, at, present, selection) {
             self.transactions.add(page, at);
-        } else {
-            path.other =
-                Some(OtherTxn { zxid: event.zxid, time_ms: page.times_ms.get(at).copied(), author: author.cloned() });
         }
+    }
+}
+
+impl PathChanges {
+    /// Takes the changes newest first. Returns whether this one is chosen.
+    fn add(&mut self, page: &History, at: usize, present: &Present, selection: &Selection) -> bool {
+        let event = &page.changes[at];
+        let change = PastChange { zxid: event.zxid, kind: event.kind, stat: event.stat };
+        self.last_zxid = self.last_zxid.max(event.zxid);
+        if event.kind == EventKind::Deleted && (self.deletions.is_empty() || event.stat.aversion != 0) {
+            self.deletions.push(change);
+        }
+        let author = page.authors.get(at).and_then(Option::as_ref);
+        let is_undoable = is_undoable(page, at, present, selection);
+        // Libraries create empty containers as parents, but a value in one is somebody's work.
+        let has_written =
+            event.kind != EventKind::Deleted && event.stat.data_length > 0 && event.data != event.previous_data;
+        if !selection.has_txn(event.zxid, author) {
+            if is_undoable || has_written {
+                let time_ms = page.times_ms.get(at).copied();
+                self.other = Some(OtherTxn { zxid: event.zxid, time_ms, author: author.cloned() });
+            }
+            return false;
+        }
+        if is_undoable {
+            self.first = Some(change);
+            self.overwritten_by.clone_from(&self.other);
+        }
+        is_undoable
     }
 }
 

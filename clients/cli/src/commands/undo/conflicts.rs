@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_client::{Error, EventKind, Reason, TreeNode};
+use quorate_client::{EventKind, TreeNode};
 
 use super::changes::{Changes, OtherTxn};
 use crate::commands::apply::present::Present;
@@ -16,7 +16,12 @@ const LISTED_MAX: usize = 10;
 
 /// `earlier` has the znodes as they were before their first chosen changes. A znode that is like that again is no
 /// conflict, so that a repeated undo writes nothing.
-pub(super) fn check(changes: &Changes, earlier: &BTreeMap<String, TreeNode>, present: &Present) -> Result<(), Failure> {
+pub(super) fn check(
+    changes: &Changes,
+    top: &str,
+    earlier: &BTreeMap<String, TreeNode>,
+    present: &Present,
+) -> Result<(), Failure> {
     let mut conflicts: BTreeMap<&str, Option<&OtherTxn>> = BTreeMap::new();
     for (path, at_path) in &changes.paths {
         let Some(first) = at_path.first else { continue };
@@ -36,7 +41,7 @@ pub(super) fn check(changes: &Changes, earlier: &BTreeMap<String, TreeNode>, pre
             conflicts.insert(path, at_path.overwritten_by.as_ref());
         }
         for parent in lineage_of(path).skip(1).take_while(|parent| !present.znodes.contains_key(*parent)) {
-            let Some(at_parent) = changes.paths.get(parent).filter(|at_parent| at_parent.first.is_none()) else {
+            let Some(at_parent) = changes.at(parent).filter(|at_parent| at_parent.first.is_none()) else {
                 continue;
             };
             conflicts.extend(at_parent.other.as_ref().map(|other| (parent, Some(other))));
@@ -53,9 +58,10 @@ pub(super) fn check(changes: &Changes, earlier: &BTreeMap<String, TreeNode>, pre
         let fields = other.map(|txn| format!(" {}", txn_fields(txn.zxid, txn.time_ms, txn.author.as_ref())));
         lines.push(format!("  {}{}", escape_line(path), fields.unwrap_or_default()));
     }
-    lines.push(
-        "to keep those changes, add --exclude with each path; to take them back too, add their zxids to --only"
-            .to_owned(),
-    );
-    Err(Error::new(Reason::BadVersion, lines.join("\n")).into())
+    // Neither the top nor its ancestors can be excluded.
+    if conflicts.keys().all(|path| path.len() > top.len()) {
+        lines.push("to keep those changes, add --exclude with each path".to_owned());
+    }
+    lines.push("to take them back too, name their zxids in --only as well".to_owned());
+    Err(Failure::Conflict(lines.join("\n")))
 }

@@ -6,19 +6,20 @@ use futures_util::TryStreamExt as _;
 use quorate_client::{Acl, Client, CreateMode, Error, EventKind, PointInTime, Reason, TreeNode};
 
 use super::changes::Changes;
+use super::lost_access::LastAcls;
 use super::selection::Selection;
 use super::{conflicts, lost_access, past_znodes};
 use crate::acl_rewrite::print_list;
-use crate::commands::apply::present::Present;
+use crate::commands::apply::present::{Kept, Present};
 use crate::commands::export_acls::OpenAcls;
 use crate::commands::export_document::ImportedZnode;
 use crate::commands::import::counters::{self, LOCK_DIRECTORY};
 use crate::exit::Failure;
-use crate::exposure::{lineages_of, parent_of};
+use crate::exposure::{lineage_of, lineages_of, parent_of};
 use crate::hidden_znodes::HiddenZnodes;
 use crate::report::print_message;
 use crate::state::State;
-use crate::text::count_of;
+use crate::text::{count_of, escape_line};
 
 #[derive(Default)]
 pub(super) struct Earlier {
@@ -61,6 +62,7 @@ impl Earlier {
             Err(_) if matches!(state, State::Offline(_)) => Changes::default(),
             changes => changes?,
         };
+        check_exclusions(selection, &changes, &subtree, present)?;
         let hidden = describe_hidden(&subtree, present);
         let subtree = subtree.into_iter().filter(|znode| !selection.excludes(&znode.path)).collect();
         let (wanted, transient) = select(subtree, present);
@@ -77,11 +79,12 @@ impl Earlier {
         selection: &Selection,
     ) -> Result<Earlier, Failure> {
         let changes = Changes::read(client, top, since, present, selection).await?;
+        check_exclusions(selection, &changes, &[], present)?;
         let zxid = changes.first_chosen(top, selection)? - 1;
         let firsts = changes.paths.iter().filter_map(|(path, at_path)| Some((path.as_str(), at_path.first?)));
         let existing: BTreeMap<&str, _> = firsts.filter(|(_, first)| first.kind != EventKind::Created).collect();
         let found = past_znodes::before(client, top, existing.clone()).await?;
-        conflicts::check(&changes, &found, present)?;
+        conflicts::check(&changes, top, &found, present)?;
 
         let unreadable = existing.keys().filter(|path| !found.contains_key(**path)).count() as u64;
         let hidden = (unreadable > 0).then(|| format!("{} that you may not read", count_of(unreadable, "znode")));
@@ -104,7 +107,14 @@ impl Earlier {
     ) -> Result<Earlier, Failure> {
         let mut znodes = if wanted.is_empty() { Vec::new() } else { missing_ancestors(state, client, present).await? };
         znodes.extend(wanted);
-        self.narrowed = lost_access::take_away(&mut znodes, others, &self.changes, state, client, top, present).await?;
+        let last_acls = match LastAcls::read(&znodes, &self.changes, client, top, present).await {
+            Err(_) if matches!(state, State::Offline(_)) => {
+                self.changes.is_complete = false;
+                LastAcls::default()
+            }
+            last_acls => last_acls?,
+        };
+        self.narrowed = lost_access::take_away(&mut znodes, others, &last_acls, state, client, present).await?;
 
         let highest = znodes.first().map_or(top, |znode| &znode.path);
         // These znodes return to their own place, so in doubt it does no harm to spell out the open ACL.
@@ -136,6 +146,26 @@ impl Earlier {
             print_message(format_args!("warning: not put back, and neither are the descendants: {hidden}"));
         }
     }
+}
+
+/// A mistyped path would let the undo change what the user wants to keep.
+fn check_exclusions(
+    selection: &Selection,
+    changes: &Changes,
+    earlier: &[TreeNode],
+    present: &Present,
+) -> Result<(), Failure> {
+    for path in &selection.exclude {
+        let exists =
+            present.has_root(path) || lineage_of(path).any(|path| present.foreign.get(path) == Some(&Kept::Unreadable));
+        if !exists && !changes.exclusions.contains(path) && !earlier.iter().any(|znode| znode.path == *path) {
+            let path = escape_line(path);
+            return Err(Failure::Usage(format!(
+                "--exclude {path}: there is no such znode, and was none since that point"
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// The zxid of a state in which the top did not exist. For a time, the error of the server does not name that state,

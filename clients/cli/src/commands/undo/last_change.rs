@@ -23,9 +23,9 @@ pub(super) struct LastChange {
     pub(super) zxid: u64,
     /// The txn whose changes it has taken back, if it looks like an undo.
     reverts: Option<u64>,
-    /// Whether it has deleted znodes, and so has the change before it.
-    follows_deletion: bool,
-    /// Whether it has written a value. To delete what was just created is no sign of an undo.
+    /// The newest txn of which it has taken back a change.
+    newest_reverted: Option<u64>,
+    /// Whether it has done more than delete znodes.
     has_written: bool,
     /// What the txn has left at each path, unless an earlier change has replaced just that: `None` for no znode.
     unmatched: HashMap<String, Option<Option<Bytes>>>,
@@ -43,7 +43,6 @@ impl LastChange {
         let mut page = request(present.zxid + 1, 0).await?;
         let mut last: Option<LastChange> = None;
         let mut earlier_pages = 0;
-        let mut was_deletion = false;
         loop {
             for at in (0..page.changes.len()).filter(|at| is_undoable(&page, *at, present, selection)) {
                 let change = &page.changes[at];
@@ -51,10 +50,8 @@ impl LastChange {
                 let is_deletion = change.kind == EventKind::Deleted;
                 if change.zxid == last.zxid {
                     last.unmatched.entry(change.path.clone()).or_insert((!is_deletion).then(|| change.data.clone()));
-                    was_deletion |= is_deletion;
                     last.has_written |= !is_deletion;
                 } else {
-                    last.follows_deletion |= std::mem::take(&mut was_deletion) && is_deletion;
                     last.compare_with(change);
                     earlier_pages = earlier_pages.max(1);
                 }
@@ -70,13 +67,14 @@ impl LastChange {
     }
 
     fn new(zxid: u64) -> LastChange {
-        LastChange { zxid, reverts: None, follows_deletion: false, has_written: false, unmatched: HashMap::new() }
+        LastChange { zxid, reverts: None, newest_reverted: None, has_written: false, unmatched: HashMap::new() }
     }
 
     /// Says if the user may have meant another txn.
     pub(super) fn warn(&self) {
+        // Every `deleteall` takes back the creations of its znodes, so it counts only if those were one txn.
         if let Some(reverted) = self.reverts
-            && self.has_written
+            && (self.has_written || self.newest_reverted == self.reverts)
         {
             print_message(format_args!(
                 "warning: transaction {} looks like an undo of {}, and undoing it makes that change again; --only is \
@@ -85,10 +83,6 @@ impl LastChange {
                 hex(reverted)
             ));
         }
-        // A large `deleteall` takes several txns.
-        if self.follows_deletion {
-            print_message("an earlier transaction has deleted znodes here, too: to undo it, pass its zxid to --before");
-        }
     }
 
     /// Takes the earlier changes, newest first.
@@ -96,6 +90,7 @@ impl LastChange {
         let replaced = (earlier.kind != EventKind::Created).then(|| earlier.previous_data.clone());
         if self.unmatched.get(&earlier.path) == Some(&replaced) {
             self.unmatched.remove(&earlier.path);
+            self.newest_reverted.get_or_insert(earlier.zxid);
             self.reverts = self.unmatched.is_empty().then_some(earlier.zxid);
         }
     }

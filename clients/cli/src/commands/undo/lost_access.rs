@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_client::{Acl, AclEntry, Client, Error, Perms, TreeNode};
+use quorate_client::{Acl, AclEntry, Client, Error, Perms, PointInTime, TreeNode};
 
 use super::changes::{Changes, PastChange};
 use super::past_znodes;
@@ -15,54 +15,95 @@ use crate::commands::apply::present::Present;
 use crate::exposure::{grants_all, lineage_of, parent_of};
 use crate::state::State;
 
+/// The ACLs with which znodes were deleted, where those may differ from the ones in the earlier state.
+#[derive(Default)]
+pub(super) struct LastAcls {
+    /// Of the znodes of that state.
+    own: BTreeMap<String, Acl>,
+    /// Of the last znodes that were created again at their paths.
+    of_successors: BTreeMap<String, Acl>,
+}
+
+impl LastAcls {
+    pub(super) async fn read(
+        znodes: &[TreeNode],
+        changes: &Changes,
+        client: &Client,
+        top: &str,
+        present: &Present,
+    ) -> Result<LastAcls, Error> {
+        let mut own = BTreeMap::new();
+        let mut of_successors = BTreeMap::new();
+        for TreeNode { path, stat, .. } in znodes.iter().filter(|znode| is_deleted(znode, present)) {
+            let deletions = changes.at(path).map_or(&[][..], |at_path| &at_path.deletions);
+            let has_new_acl = |last: &&PastChange| last.stat.czxid == stat.czxid && last.stat.aversion != stat.aversion;
+            own.extend(deletions.iter().find(has_new_acl).map(|last| (path.as_str(), *last)));
+            let is_successor = |last: &&PastChange| last.stat.czxid > stat.czxid && !last.stat.is_ephemeral();
+            of_successors.extend(deletions.first().filter(is_successor).map(|last| (path.as_str(), *last)));
+        }
+        let own = acls_before(own, client, top).await?;
+        Ok(LastAcls { own, of_successors: acls_before(of_successors, client, top).await? })
+    }
+}
+
+async fn acls_before(
+    mut deletions: BTreeMap<&str, PastChange>,
+    client: &Client,
+    top: &str,
+) -> Result<BTreeMap<String, Acl>, Error> {
+    let mut znodes = Vec::new();
+    for (ancestor, deletion) in Vec::from_iter(deletions.extract_if(.., |path, _| path.len() < top.len())) {
+        znodes.extend(State::Past(PointInTime::Zxid(deletion.zxid - 1)).znode(client, ancestor).await?);
+    }
+    let found = past_znodes::before(client, top, deletions.clone()).await?;
+    znodes.extend(found.into_values().filter(|znode| deletions.contains_key(znode.path.as_str())));
+    Ok(znodes.iter().filter_map(acl_of).collect())
+}
+
 /// Narrows the ACLs of the `znodes` that were deleted since the `state`. Returns the paths whose ACLs it has changed.
 /// `ancestors` has further znodes of that state. The znodes are in an order with parents first.
 pub(super) async fn take_away(
     znodes: &mut [TreeNode],
     ancestors: &BTreeMap<String, TreeNode>,
-    changes: &Changes,
+    last: &LastAcls,
     state: State<'_>,
     client: &Client,
-    top: &str,
     present: &Present,
 ) -> Result<BTreeSet<String>, Error> {
-    let is_deleted =
-        |znode: &&TreeNode| present.znodes.get(&znode.path).is_none_or(|now| now.stat.czxid != znode.stat.czxid);
-    let deletions = znodes
-        .iter()
-        .filter(is_deleted)
-        .filter_map(|znode| Some((&*znode.path, deletion_with_new_acl(znode, changes)?)));
-    let deletions: BTreeMap<&str, PastChange> = deletions.collect();
-    let mut last = past_znodes::before(client, top, deletions.clone()).await?;
-    last.retain(|path, _| deletions.contains_key(path.as_str()));
-
-    let acl_of = |znode: &TreeNode| Some((znode.path.clone(), znode.acl.clone()?));
     let mut earlier: BTreeMap<String, Acl> = ancestors.values().chain(&*znodes).filter_map(acl_of).collect();
-    if let Some(parent) = znodes.first().filter(is_deleted).and_then(|highest| parent_of(&highest.path))
-        && !earlier.contains_key(parent)
-        && client.exists(parent).await.is_ok_and(|found| found.stat.is_some_and(|stat| stat.aversion != 0))
+    // The present stat of the znode above all of them.
+    let mut above = None;
+    if let Some(highest) = znodes.first().filter(|znode| is_deleted(znode, present))
+        && let Some(parent) = parent_of(&highest.path).filter(|parent| !earlier.contains_key(*parent))
     {
-        earlier.extend(state.znode(client, parent).await?.as_ref().and_then(acl_of));
+        above = client.exists(parent).await.ok().and_then(|found| Some((parent.to_owned(), found.stat?)));
+        if above.as_ref().is_some_and(|(_, stat)| stat.aversion != 0 || stat.czxid > highest.stat.czxid) {
+            earlier.extend(state.znode(client, parent).await?.as_ref().and_then(acl_of));
+        }
     }
+    let present_czxid = |path: &str| match &above {
+        Some((parent, stat)) if parent == path => Some(stat.czxid),
+        _ => present.znodes.get(path).map(|znode| znode.stat.czxid),
+    };
 
     // The ACLs of the znodes that come back.
     let mut coming: BTreeMap<String, Acl> = BTreeMap::new();
     let mut narrowed = BTreeSet::new();
-    for znode in znodes.iter_mut().filter(|znode| is_deleted(&&**znode)) {
+    for znode in znodes.iter_mut().filter(|znode| is_deleted(znode, present)) {
         let Some(then) = znode.acl.clone() else { continue };
         let acl_after = |path: &str| coming.get(path).or_else(|| present.acl(path));
         let parent = parent_of(&znode.path).unwrap_or("/");
-        let mut acl = match last.get(&znode.path).and_then(|last| last.acl.as_ref()) {
-            Some(last) => with_own_changes(&then, last),
-            None => then.clone(),
-        };
-        if let (Some(before), Some(after)) = (earlier.get(parent), acl_after(parent))
-            && !present.znodes.contains_key(&znode.path)
-        {
-            let is_protected = lineage_of(parent).filter_map(acl_after).any(Acl::is_for_subtree);
-            acl = with_parents_changes(acl, before, after, is_protected);
-        }
+        let mut acl = last.own.get(&znode.path).map_or_else(|| then.clone(), |own| with_own_changes(&then, own));
         if !present.znodes.contains_key(&znode.path) {
+            if let Some(successor) = last.of_successors.get(&znode.path) {
+                acl = without_newcomers(&with_own_changes(&acl, successor), &acl);
+            }
+            if let (Some(before), Some(after)) = (earlier.get(parent), acl_after(parent)) {
+                let is_protected = lineage_of(parent).filter_map(acl_after).any(Acl::is_for_subtree);
+                let changed = with_parents_changes(acl.clone(), before, after, is_protected);
+                let is_new_parent = present_czxid(parent).is_some_and(|czxid| czxid > znode.stat.czxid);
+                acl = if is_new_parent { without_newcomers(&changed, &acl) } else { changed };
+            }
             coming.insert(znode.path.clone(), acl.clone());
             narrowed.extend((acl != then).then(|| znode.path.clone()));
         }
@@ -71,14 +112,12 @@ pub(super) async fn take_away(
     Ok(narrowed)
 }
 
-/// The last deletion at the path of a znode, if the ACL may have been another one than in the earlier state.
-fn deletion_with_new_acl(TreeNode { path, stat, .. }: &TreeNode, changes: &Changes) -> Option<PastChange> {
-    let has_new_acl = |deletion: &&PastChange| match deletion.stat.czxid.cmp(&stat.czxid) {
-        std::cmp::Ordering::Less => false,
-        std::cmp::Ordering::Equal => deletion.stat.aversion != stat.aversion,
-        std::cmp::Ordering::Greater => deletion.stat.aversion != 0,
-    };
-    changes.paths.get(path)?.deletions.iter().find(has_new_acl).copied()
+fn is_deleted(znode: &TreeNode, present: &Present) -> bool {
+    present.znodes.get(&znode.path).is_none_or(|now| now.stat.czxid != znode.stat.czxid)
+}
+
+fn acl_of(znode: &TreeNode) -> Option<(String, Acl)> {
+    Some((znode.path.clone(), znode.acl.clone()?))
 }
 
 /// `last` is the ACL with which the znode was deleted.
@@ -91,17 +130,24 @@ fn with_own_changes(then: &Acl, last: &Acl) -> Acl {
     if is_stricter(last, then) || has_protection { last.clone() } else { then.clone() }
 }
 
-/// `before` and `after` are the ACLs of the parent. Outside of a protected subtree, a parent is often closed to the
-/// public on its own, so only the losses of named callers count.
+/// `before` and `after` are the ACLs of the parent. Outside of a protected subtree, the public often loses only the
+/// right to change a parent, so its losses count only if it may no longer read.
 fn with_parents_changes(acl: Acl, before: &Acl, after: &Acl, is_protected: bool) -> Acl {
-    let lost = Vec::from_iter(beyond(before, after).filter(|entry| is_protected || entry.scheme != "world"));
+    let is_closed = is_protected || grants_all(before, Perms::READ) && !grants_all(after, Perms::READ);
+    let lost = Vec::from_iter(beyond(before, after).filter(|entry| is_closed || entry.scheme != "world"));
     let rest = without(&acl, &lost);
-    let has_followed_parent = is_protected && acl == for_descendants(before);
+    let has_followed_parent = is_closed && acl == for_descendants(before);
     if rest != acl && (has_followed_parent || for_descendants(&rest).0.is_empty()) {
         for_descendants(after)
     } else {
         rest
     }
+}
+
+/// Anyone may have created a znode again, so the ACL that follows from it must grant nothing beyond the `earlier` one.
+fn without_newcomers(acl: &Acl, earlier: &Acl) -> Acl {
+    let rest = without(acl, &Vec::from_iter(beyond(acl, earlier)));
+    if for_descendants(&rest).0.is_empty() { earlier.clone() } else { rest }
 }
 
 fn without(acl: &Acl, lost: &[AclEntry]) -> Acl {

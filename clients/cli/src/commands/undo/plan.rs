@@ -82,7 +82,7 @@ fn put_back<'a>(earlier: &'a ImportedZnode, present: Option<&'a TreeNode>, plan:
 
 /// Deletes the persistent znodes that were created since, and the new containers that this leaves empty.
 fn delete_new<'a>(
-    earlier: &Earlier,
+    earlier: &'a Earlier,
     present: &'a Present,
     wanted: &HashSet<&str>,
     untouchable: &Untouchable<'a>,
@@ -92,6 +92,9 @@ fn delete_new<'a>(
     let mut staying: BTreeMap<&str, (&str, Kept)> = BTreeMap::new();
     for (top, reason) in &untouchable.0 {
         staying.extend(parent_of(top).map(|parent| (parent, (*top, *reason))));
+    }
+    for coming in earlier.znodes.iter().filter(|znode| !present.has_root(&znode.path)) {
+        staying.extend(parent_of(&coming.path).map(|parent| (parent, (coming.path.as_str(), Kept::Later))));
     }
     let mut emptied = HashSet::new();
     // In this order, children come before their parents.

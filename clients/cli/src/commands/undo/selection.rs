@@ -15,7 +15,7 @@ pub(super) struct Selection {
     #[arg(long, value_name = "ZXID,..", value_delimiter = ',', value_parser = parse_id, conflicts_with = "Past")]
     pub(super) only: Vec<u64>,
 
-    /// With --before or --at: take back only the transactions of this author, such as jwt:corp/ann. Safe to repeat
+    /// With a zxid or a time: take back only the transactions of this author, such as jwt:corp/ann. Safe to repeat
     #[arg(long, value_name = "IDENTITY", requires = "Past", conflicts_with = "only")]
     pub(super) author: Option<String>,
 
@@ -52,6 +52,10 @@ impl Selection {
     }
 
     pub(super) fn excludes(&self, path: &str) -> bool {
-        self.exclude.iter().any(|top| is_at_or_below(path, top))
+        self.exclusions_of(path).next().is_some()
+    }
+
+    pub(super) fn exclusions_of(&self, path: &str) -> impl Iterator<Item = &String> {
+        self.exclude.iter().filter(move |top| is_at_or_below(path, top))
     }
 }

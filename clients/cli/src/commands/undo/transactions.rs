@@ -2,10 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use quorate_client::{Author, EventKind, History};
+use quorate_client::{Author, Client, EventKind, History};
 use quorate_json::{AuthorDocument, Timestamp};
 use serde_json::{Value, json};
 
+use super::changes::is_undoable;
+use super::selection::Selection;
+use crate::commands::apply::present::Present;
 use crate::commands::history::{note_missing_authors, txn_fields};
 use crate::document::hex;
 use crate::report::print_message;
@@ -24,6 +27,8 @@ pub(super) struct Transactions {
     pub(super) zxids: Vec<u64>,
     /// Those that have also changed znodes outside of the subtree, newest first.
     reaching_outside: Vec<u64>,
+    /// The oldest txn that has deleted a znode.
+    first_deletion: Option<u64>,
 }
 
 struct Transaction {
@@ -72,6 +77,9 @@ impl Transactions {
         let new_sum = || AuthorSum { author: author.clone(), transactions: 0, counts: Counts::default() };
         let sum = self.by_author.entry(name).or_insert_with(new_sum);
         sum.counts.add(change.kind);
+        if change.kind == EventKind::Deleted {
+            self.first_deletion = Some(change.zxid);
+        }
         if self.zxids.last() != Some(&change.zxid) {
             sum.transactions += 1;
             self.zxids.push(change.zxid);
@@ -127,6 +135,25 @@ impl Transactions {
         }
         if self.by_author.values().any(|sum| sum.author.is_none()) {
             note_missing_authors();
+        }
+    }
+
+    /// A large `deleteall` takes several txns. Says so if the server's memory has a deletion just before the first txn.
+    pub(super) async fn point_to_earlier_batch(
+        &self,
+        client: &Client,
+        top: &str,
+        present: &Present,
+        selection: &Selection,
+    ) {
+        let Some(first) = self.first_deletion.filter(|zxid| Some(zxid) == self.zxids.last()) else { return };
+        let Ok(page) = client.history(top).recursive(true).limit(1).before(first).await else { return };
+        let Some(earlier) = page.changes.first() else { return };
+        if earlier.kind == EventKind::Deleted && is_undoable(&page, 0, present, selection) {
+            let option = if selection.only.is_empty() { "--before" } else { "--only" };
+            print_message(format_args!(
+                "an earlier transaction has deleted znodes here, too: to undo it, pass its zxid to {option}"
+            ));
         }
     }
 
