@@ -57,7 +57,7 @@ async fn identities_and_scopes_add_up() {
     assert_eq!((credentials.proof(&caller), must_authenticate(&caller)), (Proof::Token, false));
     assert_eq!(caller.scopes, Scopes::ZNODE_READ.union(Scopes::ZNODE_WRITE));
     let ids: Vec<&str> = caller.identities.iter().map(|identity| identity.id.as_str()).collect();
-    assert_eq!(ids, ["127.0.0.1", "a/1", "a/x", "a/2"]);
+    assert_eq!(ids, ["127.0.0.1", "a/x", "a/2", "a/1"], "the identities of the writer come first");
 }
 
 #[tokio::test]
