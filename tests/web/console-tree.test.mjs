@@ -56,7 +56,7 @@ test("the changes of a deleted subtree are grouped by transaction", async (t) =>
 
   await page.reload();
   await shows(txns.first(), /^2\d{3}-\d\d-\d\d /);
-  await shows(page, /history after zxid 0x.*Authors are missing/);
+  await shows(page, /history of this server begins after .*zxid 0x.*Authors are missing/);
   await button(txns.first(), "Show more of this transaction").click();
   await txns.first().getByRole("listitem").nth(204).waitFor();
   await button(page, "Show older changes").click();
@@ -290,9 +290,11 @@ test("markup in names and values is shown as text", async (t) => {
   await link(page, "Locks and sessions").click();
   await showsMarkup(page.getByRole("table", { name: /^Lock/ }));
   await link(page, "Tree").click();
-  await page.getByRole("searchbox").fill("onerror");
+  // The screen before has a search box, too.
+  const search = page.getByRole("searchbox", { name: "Search names and values" });
+  await search.fill("onerror");
   await showsMarkup(page.locator(".results"));
-  await page.getByRole("searchbox").press("Enter");
+  await search.press("Enter");
   await showsValue(page, markup);
   assert.equal(await page.title(), `/${name} · Quorate`);
   const [download] = await Promise.all([page.waitForEvent("download"), button(page, "Download").click()]);
