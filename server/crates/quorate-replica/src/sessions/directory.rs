@@ -139,9 +139,12 @@ impl Directory {
         }
     }
 
-    /// Corrects a report that was made while the client waited for its stream to be attached.
+    /// Corrects what was noted while the client waited for its stream to be attached: it had no stream then, or its
+    /// former stream has closed.
     pub(super) fn on_attached(&mut self, id: SessionId) {
-        if self.clients.get(&id).is_some_and(|known| known.is_reported_streamless) {
+        let Some(known) = self.clients.get_mut(&id).filter(|known| known.is_local()) else { return };
+        if known.is_reported_streamless || known.client.stream == ClientStream::Closed {
+            known.client.stream = ClientStream::Open;
             self.unreported.insert(id);
         }
     }

@@ -193,6 +193,7 @@ impl Sessions {
         if let Some(previous) = self.table.set_owner(session, SessionOwner { outbox, grant }) {
             fence(session, previous, cx);
         }
+        self.directory.on_attached(session);
         cx.answer(outbox, tag, Ok(Reply::Session { id: session, timeout_ms }));
     }
 

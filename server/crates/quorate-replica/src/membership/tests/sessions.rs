@@ -197,18 +197,38 @@ fn end_causes(world: &mut World) -> Vec<EndCause> {
 
 #[test]
 fn client_that_was_reported_before_it_was_attached_has_a_stream() {
-    for (attaches, cause) in [(false, EndCause::ExpiredUnrenewed), (true, EndCause::ExpiredSilent)] {
+    for attachment in [None, Some(false), Some(true)] {
+        let cause = if attachment.is_some() { EndCause::ExpiredSilent } else { EndCause::ExpiredUnrenewed };
         let mut world = World::new(&[]);
         let follower = world.follower();
         let id = open_session(&mut world, follower, 1);
-        if attaches {
-            let attach = Request::new(LocalOp::AttachSession { exclusive: false }, Arc::new(Caller::anonymous()));
+        if let Some(exclusive) = attachment {
+            let attach = Request::new(LocalOp::AttachSession { exclusive }, Arc::new(Caller::anonymous()));
             let request = Request { session: Some((id, SECRET)), ..attach };
             world.step(follower, Input::Client(ClientInput::Request { outbox: OUTBOX, tag: Tag(1_000), request }));
         }
         world.advance(62_000);
         assert_eq!(end_causes(&mut world), [cause]);
     }
+}
+
+#[test]
+fn client_whose_former_stream_closes_during_its_claim_has_a_stream() {
+    let mut world = World::new(&[]);
+    let follower = world.follower();
+    let id = open_session(&mut world, follower, 1);
+    let claim = |world: &mut World, outbox| {
+        let claim = Request::new(LocalOp::AttachSession { exclusive: true }, Arc::new(Caller::anonymous()));
+        let request = Request { session: Some((id, SECRET)), ..claim };
+        world.step(follower, Input::Client(ClientInput::Open { outbox, order: Order::None }));
+        world.step(follower, Input::Client(ClientInput::Request { outbox, tag: Tag(1_000), request }));
+    };
+    claim(&mut world, OutboxId(1_000));
+    world.settle();
+    claim(&mut world, OutboxId(1_001));
+    world.step(follower, Input::Client(ClientInput::Closed { outbox: OutboxId(1_000) }));
+    world.advance(62_000);
+    assert_eq!(end_causes(&mut world), [EndCause::ExpiredSilent]);
 }
 
 #[test]
