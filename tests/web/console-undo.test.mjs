@@ -160,6 +160,49 @@ test("a deleted parent above the znode is a conflict, and comes back without its
   }
 });
 
+test("znodes that were created again take access away, unless they are a stranger's", async (t) => {
+  const { server, ann, bob } = await startShop(t);
+  const [anns, bobs] = [ann, bob].map((token) => new Client(server.http, token));
+  const owner = [{ scheme: "jwt", id: "local/ann", perms: "cdrwa" }];
+  const shared = [...owner, { scheme: "jwt", id: "local/bob", perms: "r" }];
+  const readOnly = [{ scheme: "world", id: "anyone", perms: "r" }];
+  const closeAndCreateAgain = async (path) => {
+    await anns.send("PUT", `acls${path}`, { acl: owner });
+    await anns.delete(path);
+    await anns.put({ [path]: "" });
+  };
+  const cases = {
+    async "/parent"() {
+      await closeAndCreateAgain("/parent");
+      return owner;
+    },
+    async "/successors"() {
+      await anns.put({ "/successors/key": "" });
+      await closeAndCreateAgain("/successors/key");
+      await anns.delete("/successors/key");
+      return owner;
+    },
+    async "/stranger"() {
+      await anns.send("PUT", "acls/stranger", { acl: [{ scheme: "world", id: "anyone", perms: "cdrwa" }] });
+      await bobs.multi([{ op: "create", path: "/stranger/key", acl: readOnly }]);
+      await bobs.delete("/stranger/key");
+      return shared;
+    },
+  };
+  const page = await openConsole(t, server.http);
+  await signIn(page, ann);
+  for (const [top, later] of Object.entries(cases)) {
+    await anns.multi([top, `${top}/key`].map((path) => ({ op: "create", path, data: "secret", acl: shared })));
+    await anns.delete(`${top}/key`);
+    const expected = await later();
+    await page.goto(`${server.http}/console/#/tree${top}/key?tab=history`);
+    await undoAllButtons(transactionWith(page, `${top}/key`).filter({ hasText: "1 deleted" }).last()).click();
+    await button(dialog(page), "Undo").click();
+    await dialog(page).waitFor({ state: "hidden" });
+    assert.deepEqual((await anns.send("GET", `tree${top}/key?with=acl`)).znodes[0].acl, expected, top);
+  }
+});
+
 test("a filter finds a mistake among heartbeats, and the log has it when the memory does not", async (t) => {
   const { server, ann, bob } = await startShop(t, "--history-bytes=1MiB");
   const [anns, bobs] = [ann, bob].map((token) => new Client(server.http, token));

@@ -7,6 +7,7 @@ mod acls;
 mod changes;
 mod conflicts;
 mod earlier;
+mod last_acls;
 mod last_change;
 mod lost_access;
 mod past_znodes;
@@ -204,7 +205,7 @@ impl Undo {
         output::warn_of_exposure(&plan, present, true);
         let warning = "warning: the ACLs that come back grant more than the protected subtree around them does";
         print_list(warning, &destination.gains(&created));
-        if !earlier.changes.is_complete && !created.is_empty() {
+        if !earlier.knows_lost_access && !created.is_empty() {
             print_message(
                 "warning: the history does not reach back that far, so access that was taken away since may come back",
             );

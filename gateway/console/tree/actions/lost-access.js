@@ -1,5 +1,6 @@
 // Keeps an undo from giving anybody access that they have lost, by the rules of `quorate undo`. A deleted znode has
-// missed the changes of its own ACL before its deletion, and those of its parent's ACL.
+// missed the changes of its own ACL before its deletion, and those of its parent's ACL. A znode or a parent that was
+// created again counts only if it shares an owner with the earlier one, or is in a protected subtree.
 
 import { ignore } from "../../api/request.js";
 import { getTree } from "../../api/znodes.js";
@@ -14,33 +15,54 @@ import { readSubtrees } from "./subtrees.js";
  * @param {string} top
  * @param {Api.TreeNode[]} earlier Parents first, with the ancestors of the top as far as they are known.
  * @param {Map<string, { acl: Entries | undefined, czxid: string | undefined }>} present With the top's ancestors.
- * @param {Api.PastChange[]} changes Newest first, with those of the top's deleted ancestors.
+ * @param {Api.PastChange[]} changes Newest first, with those of the top's ancestors that were deleted.
  */
 export async function withoutLostAccess(top, earlier, present, changes) {
   const deletions = Map.groupBy(
     changes.filter(({ type, stat }) => type === "deleted" && !stat.ephemeral_owner),
     ({ path }) => path,
   );
-  const withNewAcl = (/** @type {Api.TreeNode} */ { path, stat }) =>
-    deletions.get(path)?.find((last) => last.stat.czxid === stat.czxid && last.stat.aversion !== stat.aversion) ?? [];
-  const ofSuccessor = (/** @type {Api.TreeNode} */ { path, stat }) =>
-    deletions.get(path)?.find((last) => BigInt(last.stat.czxid) > BigInt(stat.czxid)) ?? [];
-  const own = await aclsBefore(top, earlier.flatMap(withNewAcl));
-  const successors = await aclsBefore(top, earlier.flatMap(ofSuccessor));
-  const before = new Map(earlier.map(({ path, acl }) => [path, acl]));
+  /** The deletions at a znode's path that may have had a stricter ACL. @param {Api.TreeNode} znode */
+  const ofZnode = ({ path, stat }) =>
+    (deletions.get(path) ?? []).filter((last, index) =>
+      last.stat.czxid === stat.czxid
+        ? last.stat.aversion !== stat.aversion
+        : isAfter(last.stat.czxid, stat) && (index === 0 || last.stat.aversion !== 0),
+    );
+  const lastAcls = await aclsBefore(top, earlier.flatMap(ofZnode));
+  /** Those deletions with their ACLs, oldest first. @param {Api.TreeNode} znode */
+  const endsOf = (znode) =>
+    ofZnode(znode)
+      .flatMap((last) => {
+        const acl = lastAcls.get(last);
+        return acl ? [{ acl, stat: last.stat, isSuccessor: last.stat.czxid !== znode.stat.czxid }] : [];
+      })
+      .reverse();
+
+  const byPath = new Map(earlier.map((znode) => [znode.path, znode]));
   const after = new Map([...present].map(([path, { acl }]) => [path, acl]));
   /** @type {string[]} */
   const narrowed = [];
   const znodes = earlier.map((znode) => {
     const { path, stat, acl: then = OPEN } = znode;
-    let acl = withOwnChanges(then, own.get(path) ?? then);
+    const ends = endsOf(znode);
+    let acl = withOwnChanges(then, ends.find(({ isSuccessor }) => !isSuccessor)?.acl ?? then);
     if (present.has(path)) return { ...znode, acl };
-    acl = withoutNewcomers(withOwnChanges(acl, successors.get(path) ?? acl), acl);
-    const parent = parentOf(path);
-    const isProtected = ["/", ...lineageOf(parent)].some((above) => protects(after.get(above)));
-    const changed = withParentsChanges(acl, before.get(parent), after.get(parent), isProtected);
-    const isNewParent = BigInt(present.get(parent)?.czxid ?? 0) > BigInt(stat.czxid);
-    acl = isNewParent ? withoutNewcomers(changed, acl) : changed;
+    for (const end of ends.filter(({ isSuccessor }) => isSuccessor)) acl = afterSuccessor(acl, end.acl, end.stat);
+    const parent = byPath.get(parentOf(path));
+    const isProtected = ["/", ...lineageOf(parentOf(path))].some((above) => protects(after.get(above)));
+    if (parent && isAfter(present.get(parent.path)?.czxid, stat)) {
+      for (const end of endsOf(parent)) {
+        acl = end.isSuccessor
+          ? (underNewParent(acl, parent.acl, end.acl, false) ?? acl)
+          : withParentsChanges(acl, parent.acl, end.acl, protects(end.acl));
+      }
+      const rest = underNewParent(acl, parent.acl, after.get(parent.path), isProtected);
+      if (!rest) throw nobodyLeft(path);
+      acl = rest;
+    } else {
+      acl = withParentsChanges(acl, parent?.acl, after.get(parentOf(path)), isProtected);
+    }
     after.set(path, acl);
     if (!areSame(acl, then)) narrowed.push(path);
     return { ...znode, acl };
@@ -48,28 +70,70 @@ export async function withoutLostAccess(top, earlier, present, changes) {
   return { znodes, narrowed };
 }
 
+/** Whether a txn is later than a znode's creation. @param {string | undefined} zxid @param {Api.Stat} stat */
+const isAfter = (zxid, stat) => BigInt(zxid ?? 0) > BigInt(stat.czxid);
+
+const nobodyLeft = (/** @type {string} */ path) =>
+  new Error(
+    `${parentOf(path)} was created again without access for any of the users of ${path}: give one of them access first`,
+  );
+
 /** Reads the ACLs with which znodes were deleted. @param {string} top @param {Api.PastChange[]} deletions */
 async function aclsBefore(top, deletions) {
-  /** @type {Map<string | undefined, Entries | undefined>} */
+  /** @type {Map<Api.PastChange, Entries | undefined>} */
   const acls = new Map();
-  for (const { path = "/", zxid } of deletions.filter(({ path = "/" }) => !isWithin(path, top))) {
-    const query = { with: "acl", depth: 0, at: String(BigInt(zxid) - 1n), from_disk: true };
-    acls.set(path, (await getTree(path, query).catch(ignore("NO_AUTH", "NO_NODE")))?.znodes[0]?.acl);
+  for (const deletion of deletions.filter(({ path = "/" }) => !isWithin(path, top))) {
+    const query = { with: "acl", depth: 0, at: String(BigInt(deletion.zxid) - 1n), from_disk: true };
+    const tree = await getTree(deletion.path ?? "/", query).catch(ignore("NO_AUTH", "NO_NODE"));
+    acls.set(deletion, tree?.znodes[0]?.acl);
   }
-  let wanted = deletions.filter(({ path }) => !acls.has(path));
+  let wanted = deletions.filter((deletion) => !acls.has(deletion));
   // One state mostly has all of them.
   while (wanted.length > 0) {
     const first = wanted.map(({ zxid }) => BigInt(zxid)).reduce((one, other) => (one < other ? one : other));
     const { znodes } = await readSubtrees([top], "acl", { at: String(first - 1n), from_disk: true });
     const byPath = new Map(znodes.map((znode) => [znode.path, znode]));
-    for (const { path = "/", zxid, stat } of wanted) {
-      const then = byPath.get(path);
-      const isSame = then?.stat.czxid === stat.czxid && then.stat.aversion === stat.aversion;
-      if (isSame || BigInt(zxid) === first) acls.set(path, then?.acl);
+    for (const deletion of wanted) {
+      const then = byPath.get(deletion.path ?? "/");
+      const isSame = then?.stat.czxid === deletion.stat.czxid && then.stat.aversion === deletion.stat.aversion;
+      if (isSame || BigInt(deletion.zxid) === first) acls.set(deletion, then?.acl);
     }
-    wanted = wanted.filter(({ path }) => !acls.has(path));
+    wanted = wanted.filter((deletion) => !acls.has(deletion));
   }
   return acls;
+}
+
+/** @param {Entries} acl @param {Entries} successor A later znode at the same path. @param {Api.Stat} stat Its stat. */
+function afterSuccessor(acl, successor, stat) {
+  // Everybody owns an open znode, so it takes more than a private successor to close it.
+  const isEverybodys = acl.some(({ scheme, perms }) => scheme === "world" && perms.includes("a"));
+  const wasClosed = stat.aversion !== 0 || protects(successor);
+  if (!sharesAnOwner(acl, successor) || (isEverybodys && !wasClosed)) return acl;
+  return withoutNewcomers(withOwnChanges(acl, successor), acl) ?? acl;
+}
+
+/**
+ * As `withParentsChanges`, for a parent that was created again. Returns `null` if nobody keeps access.
+ * @param {Entries} acl @param {Entries | undefined} before @param {Entries | undefined} after
+ * @param {boolean} isProtected
+ */
+function underNewParent(acl, before, after, isProtected) {
+  if (!before || !after || (!isProtected && !sharesAnOwner(before, after))) return acl;
+  return withoutNewcomers(withParentsChanges(acl, before, after, isProtected), acl);
+}
+
+/**
+ * The owners of the earlier ACL are its administrators. If it has none, they are its writers, or else its readers.
+ * @param {Entries} earlier @param {Entries} other
+ */
+function sharesAnOwner(earlier, other) {
+  const letter = ["a", "w"].find((one) => earlier.some(({ perms }) => perms.includes(one))) ?? "r";
+  const owners = (/** @type {Entries} */ acl) => acl.filter(({ perms }) => perms.includes(letter));
+  return owners(earlier).some((old) =>
+    owners(other).some(
+      ({ scheme, id }) => old.scheme === "world" || scheme === "world" || (scheme === old.scheme && id === old.id),
+    ),
+  );
 }
 
 /** @param {Entries} then @param {Entries} last The ACL with which the znode was deleted. */
@@ -96,11 +160,12 @@ function withParentsChanges(acl, before, after, isProtected) {
 
 /**
  * Anyone may have created a znode again, so the ACL that follows from it must grant nothing beyond the earlier one.
+ * Returns `null` if nothing is left.
  * @param {Entries} acl @param {Entries} earlier
  */
 function withoutNewcomers(acl, earlier) {
   const rest = without(acl, beyond(acl, earlier));
-  return grantsOf(rest).length === 0 ? earlier : rest;
+  return grantsOf(rest).length === 0 ? null : rest;
 }
 
 /** @param {Entries} acl @param {Entries} lost */

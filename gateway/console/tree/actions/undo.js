@@ -243,7 +243,9 @@ async function withAncestors(top, at, subtree, needed, present, changes, { place
   const root = await getTree(nearest, { depth: 0 }).catch(ignore("NO_AUTH"));
   const czxidOf = (/** @type {string} */ path) => (path === nearest ? root?.znodes[0] : present.get(path))?.stat.czxid;
   const existing = new Map([...places, ...present].map(([path, { acl }]) => [path, { acl, czxid: czxidOf(path) }]));
-  const { znodes, narrowed } = await withoutLostAccess(top, earlier, existing, changes);
+  const isNewParent = nearest !== top && BigInt(czxidOf(nearest) ?? 0) > at;
+  const ofNewParent = isNewParent ? await changesAfter(nearest, at, { recursive: false }) : [];
+  const { znodes, narrowed } = await withoutLostAccess(top, earlier, existing, changes.concat(ofNewParent));
   const copies = await portable(znodes, { keepsInDoubt: true });
   return { wanted: copies.filter(({ path }) => isWithin(path, top) || missing.includes(path)), narrowed };
 }

@@ -161,6 +161,10 @@ fn lost_access_stays_lost_if_parents_were_deleted_or_znodes_were_created_again()
         (shared, format!("create TOP/key x {own}; delete TOP/key")),
         ("world:anyone:cdrwa", format!("setAcl TOP {own}")),
         ("world:anyone:cdrwa", "protect TOP; delete TOP".to_owned()),
+        (shared, format!("setAcl TOP {own}; delete TOP; create TOP")),
+        (shared, format!("delete TOP; create TOP; setAcl TOP {own}; delete TOP; create TOP")),
+        (shared, format!("create TOP/key; setAcl TOP/key {own}; delete TOP/key; create TOP/key; delete TOP/key")),
+        ("world:anyone:cdrwa", "protect TOP; delete TOP; create TOP".to_owned()),
     ];
     for (number, (acl, later)) in cases.iter().enumerate() {
         let top = format!("/{number}");
@@ -182,15 +186,74 @@ fn lost_access_stays_lost_if_parents_were_deleted_or_znodes_were_created_again()
 }
 
 #[test]
+fn znode_of_a_stranger_locks_no_owner_out() {
+    let Shop { ann, bob, .. } = &Shop::start();
+    let cases = [
+        ("jwt:local/ann:cdrwa", "create TOP/key x world:anyone:r; delete TOP/key"),
+        ("jwt:local/ann:cdrwa", "create TOP/key; setAcl TOP/key world:anyone:r; delete TOP/key"),
+        ("jwt:local/ann:cdrwa", "delete TOP; create TOP x world:anyone:cr,jwt:local/bob:a"),
+        ("world:anyone:cdrwa", "create TOP/key x world:anyone:r; delete TOP/key"),
+        ("world:anyone:cdrwa", "create TOP/key x world:anyone:r,jwt:local/bob:cdrwa; delete TOP/key"),
+    ];
+    for (number, (acl, later)) in cases.into_iter().enumerate() {
+        let top = format!("/{number}");
+        ann.ok(&format!("create {top} x jwt:local/ann:cdrwa,world:anyone:cdr"));
+        ann.ok(&format!("create {top}/key good {acl}"));
+        let expected = ann.ok(&format!("getAcl {top}/key"));
+        ann.ok(&format!("delete {top}/key"));
+        let deletion = ann.last_zxid();
+        bob.all_ok(&Vec::from_iter(later.replace("TOP", &top).split("; ")));
+        ann.ok(&format!("undo {top}/key --before {deletion} --yes"));
+        assert_eq!(ann.ok(&format!("getAcl {top}/key")), expected, "{later}");
+    }
+}
+
+#[test]
+fn znode_does_not_come_back_for_users_who_have_all_lost_access() {
+    let Shop { ann, operator, .. } = &Shop::start();
+    operator.all_ok(&["protect /team jwt:local/bob:cdrwa", "put /team/key secret", "deleteall /team --yes"]);
+    let deletion = ann.last_zxid();
+    operator.ok("protect /team jwt:local/eve:cdrwa");
+    let undo = format!("undo /team --before {deletion} --yes");
+    check(operator.run(&undo), 1, "without access for any of the users of /team/key");
+    operator.all_ok(&["access add /team jwt:local/bob:r", &undo]);
+    assert!(!operator.ok("getAcl /team/key").contains("cdrwa"));
+}
+
+#[test]
+fn each_znode_of_several_transactions_comes_from_its_own_time() {
+    let Shop { ann, bob, .. } = &Shop::start();
+    ann.all_ok(&["protect /team", "put /team/color blue", "put /team/key secret", "set /team/color red"]);
+    let first = ann.last_zxid();
+    ann.all_ok(&["access add /team jwt:local/bob:r", "delete /team/key"]);
+    let second = ann.last_zxid();
+    ann.all_ok(&["access remove /team jwt:local/bob", &format!("undo /team --only {first},{second} --yes")]);
+    assert_eq!(values(ann, ["/team/color", "/team/key"]), ["blue", "secret"]);
+    check(bob.run("get /team/key"), 5, "");
+
+    ann.all_ok(&["put /app old", "put /app/key 1", "delete /app/key"]);
+    let first = ann.last_zxid();
+    bob.ok("set /app new");
+    ann.ok("delete /app");
+    let undo = format!("undo /app/key --only {first},{} --yes", ann.last_zxid());
+    ann.ok(&undo);
+    assert_eq!(values(ann, ["/app", "/app/key"]), ["new", "1"]);
+    check(ann.run(&undo), 0, "nothing to undo");
+}
+
+#[test]
 fn container_with_a_value_and_a_deleted_ancestor_are_conflicts() {
     let Shop { ann, bob, .. } = &Shop::start();
     ann.all_ok(&["put /app/key anns", "put /app/dir/key 1", "delete /app/key"]);
     let first = ann.last_zxid();
     ann.ok("delete /app/dir/key");
     let second = ann.last_zxid();
-    bob.all_ok(&["create -c /app/key bobs", "create /app/key/child", "delete /app/dir"]);
+    bob.ok("create -c /app/key bobs");
+    let creation = ann.last_zxid();
+    bob.all_ok(&["create /app/key/child", "delete /app/dir"]);
     let third = ann.last_zxid();
     check(ann.run(&format!("undo /app --only {first} --yes")), 4, "1 znode since:\n  /app/key zxid=");
+    check(ann.run(&format!("undo /app --only {first},{creation} --yes")), 0, "1 updated");
     let output = ann.run(&format!("undo /app/dir/key --only {second} --yes"));
     assert!(!output.stderr.contains("--exclude"), "{output:?}");
     check(output, 4, &format!("  /app/dir zxid={third}"));
@@ -210,7 +273,9 @@ fn undo_warns_or_refuses_where_it_may_not_do_what_the_user_means() {
     check(ann.run("undo /app --before 1m --author jwt:local/ann"), 2, "use --before 20");
 
     ann.all_ok(&["create /app/bad", "undo /app --yes"]);
-    check(ann.run("undo /app --dry-run"), 0, "looks like an undo");
+    let output = ann.run("undo /app --dry-run");
+    assert!(!output.stderr.contains("warning"), "{output:?}");
+    check(output, 0, "this brings back what transaction");
 
     ann.ok("create /app/dir");
     bob.ok("create /app/dir/key");

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use futures_util::TryStreamExt as _;
-use quorate_client::{Acl, CallOptions, Client, Consistency, CreateMode, Error, Reason, TreeNode};
+use quorate_client::{Acl, CallOptions, Client, Consistency, CreateMode, Error, Reason, Stat, TreeNode};
 use serde::Serialize;
 
 use super::plain_znode;
@@ -54,9 +54,9 @@ pub(crate) struct Present {
     /// The roots of the subtrees that are not configuration.
     pub(crate) foreign: BTreeMap<String, Kept>,
     pub(crate) missing_ancestors: Vec<ImportedZnode>,
-    /// The ancestors of the subtree's root with their mzxids. They are read before the subtree, so that a check of
+    /// The ancestors of the subtree's root with their stats. They are read before the subtree, so that a check of
     /// these versions notices any run on an ancestor that has committed since the subtree was read.
-    pub(crate) ancestors: Vec<(String, u64)>,
+    pub(crate) ancestors: Vec<(String, Stat)>,
     /// The ACLs of the ancestors that exist; empty if the caller may not read one.
     above: BTreeMap<String, Acl>,
 }
@@ -69,7 +69,7 @@ impl Present {
                 Err(error) if error.reason() == Reason::NoNode => present.missing_ancestors.push(plain_znode(path)),
                 Err(error) if error.reason() != Reason::NoAuth => return Err(error),
                 found => {
-                    present.ancestors.extend(found.iter().map(|found| (path.clone(), found.stat.mzxid)));
+                    present.ancestors.extend(found.iter().map(|found| (path.clone(), found.stat)));
                     present.above.insert(path, found.map(|found| found.acl).unwrap_or_default());
                 }
             }
@@ -91,6 +91,12 @@ impl Present {
     /// `None` if there is no such znode, or the caller may not read it.
     pub(crate) fn acl(&self, path: &str) -> Option<&Acl> {
         self.above.get(path).filter(|acl| !acl.0.is_empty()).or_else(|| self.znodes.get(path)?.acl.as_ref())
+    }
+
+    /// `None` if there is no such znode, or the caller may not read it.
+    pub(crate) fn stat(&self, path: &str) -> Option<&Stat> {
+        let above = || self.ancestors.iter().find(|(ancestor, _)| ancestor == path).map(|(_, stat)| stat);
+        self.znodes.get(path).map(|znode| &znode.stat).or_else(above)
     }
 
     /// The ACL of a new znode, if it is in a protected subtree.

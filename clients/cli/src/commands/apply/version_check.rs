@@ -111,9 +111,9 @@ impl<'a> VersionCheck<'a> {
 
         // Another run of `apply` may work on a larger subtree. It then raises the version of that subtree's root, which
         // is one of our ancestors.
-        for (path, mzxid) in &present.ancestors {
+        for (path, stat) in &present.ancestors {
             if is_strict && is_in_realm(path) && perms_at(client, path).await?.contains(Perms::READ) {
-                check.checks.push((path, *mzxid));
+                check.checks.push((path, stat.mzxid));
             }
         }
 

@@ -20,10 +20,10 @@ pub(super) struct Changes {
     pub(super) transactions: Transactions,
     /// Without the changes of ephemeral and of excluded znodes.
     pub(super) paths: BTreeMap<String, PathChanges>,
-    /// The same for the deleted ancestors of the subtree.
-    pub(super) above: BTreeMap<String, PathChanges>,
-    /// The chosen txns that have changed those ancestors.
-    chosen_above: BTreeSet<u64>,
+    /// The same for the ancestors of the subtree that were deleted, even if they exist again.
+    above: BTreeMap<String, PathChanges>,
+    /// The txns of `--only` with a change in `paths` or `above`, even one that is not undone. They settle conflicts.
+    seen: BTreeSet<u64>,
     /// The excluded paths at or below which something has changed.
     pub(super) exclusions: BTreeSet<String>,
     /// Where the history begins, if that is after the point.
@@ -45,7 +45,7 @@ pub(super) struct PathChanges {
     /// The first txn so far that is not chosen.
     pub(super) other: Option<OtherTxn>,
     /// The deletions, newest first, but only the last one and those of znodes whose ACLs were changed.
-    pub(super) deletions: Vec<PastChange>,
+    deletions: Vec<PastChange>,
 }
 
 #[derive(Clone, Copy)]
@@ -83,14 +83,18 @@ impl Changes {
         let ControlFlow::Continue(reach) = wanted.visit(client, add_page).await?;
         changes.is_complete = reach.covers(since);
         changes.cut_at = Some(reach).filter(|_| !changes.is_complete);
-        for ancestor in &present.missing_ancestors {
-            let at_path = changes.above.entry(ancestor.path.clone()).or_default();
+        let missing = present.missing_ancestors.iter().map(|ancestor| &ancestor.path);
+        let new = present.ancestors.iter().filter(|(_, stat)| !since.includes(stat.czxid, stat.ctime_ms));
+        for ancestor in missing.chain(new.map(|(path, _)| path)) {
+            let at_path = changes.above.entry(ancestor.clone()).or_default();
             let add_page = |page: &History| {
-                let chosen = (0..page.changes.len()).filter(|at| at_path.add(page, *at, present, selection));
-                changes.chosen_above.extend(chosen.map(|at| page.changes[at].zxid));
+                for (at, change) in page.changes.iter().enumerate() {
+                    at_path.add(page, at, present, selection);
+                    changes.seen.extend(selection.only.iter().find(|zxid| **zxid == change.zxid));
+                }
                 ControlFlow::<Infallible>::Continue(())
             };
-            let wanted = disk_history::Changes { top: &ancestor.path, recursive: false, ..wanted };
+            let wanted = disk_history::Changes { top: ancestor, recursive: false, ..wanted };
             let ControlFlow::Continue(reach) = wanted.visit(client, add_page).await?;
             changes.is_complete &= reach.covers(since);
         }
@@ -100,6 +104,11 @@ impl Changes {
     /// The changes at a path in the subtree or above it.
     pub(super) fn at(&self, path: &str) -> Option<&PathChanges> {
         self.paths.get(path).or_else(|| self.above.get(path))
+    }
+
+    /// See [`PathChanges::deletions`].
+    pub(super) fn deletions_at(&self, path: &str) -> &[PastChange] {
+        self.at(path).map_or(&[], |at_path| &at_path.deletions)
     }
 
     /// Returns the zxid of the first chosen txn, after checking that the history has all of them.
@@ -116,9 +125,8 @@ impl Changes {
             let remedy = "name the transactions with --only, or begin later";
             return Err(Failure::Other(format!("transaction {} names no author: {remedy}", hex(zxid))));
         }
-        let zxids = &self.transactions.zxids;
-        let missing = selection.only.iter().find(|zxid| !zxids.contains(zxid) && !self.chosen_above.contains(zxid));
-        if let (None, Some(first)) = (missing, zxids.last()) {
+        let missing = selection.only.iter().find(|zxid| !self.seen.contains(zxid));
+        if let (None, Some(first)) = (missing, self.transactions.zxids.last()) {
             return Ok(*first);
         }
         let chosen = match missing.or(selection.only.first()) {
@@ -142,6 +150,7 @@ impl Changes {
         if page.authors.get(at).is_none_or(Option::is_none) && is_undoable(page, at, present, selection) {
             self.without_author = Some(event.zxid);
         }
+        self.seen.extend(selection.only.iter().find(|zxid| **zxid == event.zxid));
         if self.paths.entry(event.path.clone()).or_default().add(page, at, present, selection) {
             self.transactions.add(page, at);
         }
@@ -154,7 +163,8 @@ impl PathChanges {
         let event = &page.changes[at];
         let change = PastChange { zxid: event.zxid, kind: event.kind, stat: event.stat };
         self.last_zxid = self.last_zxid.max(event.zxid);
-        if event.kind == EventKind::Deleted && (self.deletions.is_empty() || event.stat.aversion != 0) {
+        let is_deletion = event.kind == EventKind::Deleted && !event.stat.is_ephemeral();
+        if is_deletion && (self.deletions.is_empty() || event.stat.aversion != 0) {
             self.deletions.push(change);
         }
         let author = page.authors.get(at).and_then(Option::as_ref);

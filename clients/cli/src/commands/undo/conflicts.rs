@@ -40,11 +40,10 @@ pub(super) fn check(
         if at_path.overwritten_by.is_some() || has_hidden_change {
             conflicts.insert(path, at_path.overwritten_by.as_ref());
         }
-        for parent in lineage_of(path).skip(1).take_while(|parent| !present.znodes.contains_key(*parent)) {
-            let Some(at_parent) = changes.at(parent).filter(|at_parent| at_parent.first.is_none()) else {
-                continue;
-            };
-            conflicts.extend(at_parent.other.as_ref().map(|other| (parent, Some(other))));
+        for parent in lineage_of(path).skip(1).take_while(|parent| present.stat(parent).is_none()) {
+            let Some(at_parent) = changes.at(parent) else { continue };
+            let other = if at_parent.first.is_some() { &at_parent.overwritten_by } else { &at_parent.other };
+            conflicts.extend(other.as_ref().map(|other| (parent, Some(other))));
         }
     }
     if conflicts.is_empty() {

@@ -6,9 +6,10 @@ use futures_util::TryStreamExt as _;
 use quorate_client::{Acl, Client, CreateMode, Error, EventKind, PointInTime, Reason, TreeNode};
 
 use super::changes::Changes;
-use super::lost_access::LastAcls;
+use super::last_acls::LastAcls;
+use super::past_znodes::PastZnodes;
 use super::selection::Selection;
-use super::{conflicts, lost_access, past_znodes};
+use super::{conflicts, lost_access};
 use crate::acl_rewrite::print_list;
 use crate::commands::apply::present::{Kept, Present};
 use crate::commands::export_acls::OpenAcls;
@@ -34,6 +35,8 @@ pub(super) struct Earlier {
     hidden: Option<String>,
     /// The znodes that come back with a stricter ACL than they had.
     narrowed: BTreeSet<String>,
+    /// Whether the history has shown all access that was taken away since.
+    pub(super) knows_lost_access: bool,
     /// What has happened since.
     pub(super) changes: Changes,
     /// Whether only the paths that the chosen txns have changed go back. `znodes` then has only those and their missing
@@ -67,7 +70,8 @@ impl Earlier {
         let subtree = subtree.into_iter().filter(|znode| !selection.excludes(&znode.path)).collect();
         let (wanted, transient) = select(subtree, present);
         let earlier = Earlier { zxid, transient, hidden, changes, ..Earlier::default() };
-        earlier.with_znodes(wanted, &BTreeMap::new(), state, client, top, present).await
+        let past = PastZnodes::of(zxid, &wanted);
+        earlier.with_znodes(wanted, past, state, client, top, present).await
     }
 
     /// Reads the znodes that the chosen txns after `since` have changed.
@@ -83,8 +87,9 @@ impl Earlier {
         let zxid = changes.first_chosen(top, selection)? - 1;
         let firsts = changes.paths.iter().filter_map(|(path, at_path)| Some((path.as_str(), at_path.first?)));
         let existing: BTreeMap<&str, _> = firsts.filter(|(_, first)| first.kind != EventKind::Created).collect();
-        let found = past_znodes::before(client, top, existing.clone()).await?;
-        conflicts::check(&changes, top, &found, present)?;
+        let past = PastZnodes::before(client, top, existing.clone()).await?;
+        let found = &past.znodes;
+        conflicts::check(&changes, top, found, present)?;
 
         let unreadable = existing.keys().filter(|path| !found.contains_key(**path)).count() as u64;
         let hidden = (unreadable > 0).then(|| format!("{} that you may not read", count_of(unreadable, "znode")));
@@ -92,35 +97,36 @@ impl Earlier {
         let mut wanted: Vec<TreeNode> = found.values().filter(is_wanted).cloned().collect();
         wanted.sort_by(|a, b| a.path.split('/').cmp(b.path.split('/')));
         let earlier = Earlier { zxid, hidden, changes, is_partial: true, ..Earlier::default() };
-        earlier.with_znodes(wanted, &found, State::Past(PointInTime::Zxid(zxid)), client, top, present).await
+        earlier.with_znodes(wanted, past, State::Past(PointInTime::Zxid(zxid)), client, top, present).await
     }
 
-    /// Adds the `wanted` znodes of the `state`, and their missing ancestors. `others` has further znodes of that state.
+    /// Adds the `wanted` znodes of the `state`, and their missing ancestors. `past` has what else is known.
     async fn with_znodes(
         mut self,
         wanted: Vec<TreeNode>,
-        others: &BTreeMap<String, TreeNode>,
+        mut past: PastZnodes,
         state: State<'_>,
         client: &Client,
         top: &str,
         present: &Present,
     ) -> Result<Earlier, Failure> {
-        let mut znodes = if wanted.is_empty() { Vec::new() } else { missing_ancestors(state, client, present).await? };
+        let mut znodes = match wanted.first() {
+            Some(first) if !present.has_root(top) => self.read_above(first, &mut past, state, client, present).await?,
+            _ => Vec::new(),
+        };
         znodes.extend(wanted);
         let last_acls = match LastAcls::read(&znodes, &self.changes, client, top, present).await {
-            Err(_) if matches!(state, State::Offline(_)) => {
-                self.changes.is_complete = false;
-                LastAcls::default()
-            }
+            Err(_) if matches!(state, State::Offline(_)) => LastAcls::default(),
             last_acls => last_acls?,
         };
-        self.narrowed = lost_access::take_away(&mut znodes, others, &last_acls, state, client, present).await?;
+        self.knows_lost_access = self.changes.is_complete && last_acls.is_complete;
+        self.narrowed = lost_access::take_away(&mut znodes, &past.parent_acls, &last_acls, present)?;
 
         let highest = znodes.first().map_or(top, |znode| &znode.path);
         // These znodes return to their own place, so in doubt it does no harm to spell out the open ACL.
         let may_protect = |acl: &Option<Acl>| acl.as_ref().is_none_or(Acl::is_for_subtree);
         let was_protected = state.acls_above(client, highest).await?.iter().any(may_protect)
-            || others.values().any(|znode| may_protect(&znode.acl));
+            || past.znodes.values().any(|znode| may_protect(&znode.acl));
         let mut open_acls = OpenAcls::new(was_protected);
         for znode in &mut znodes {
             open_acls.omit_default(znode);
@@ -128,6 +134,46 @@ impl Earlier {
         self.znodes = znodes.into_iter().map(ImportedZnode::from).collect();
         counters::prepare(client, &mut self.znodes).await?;
         Ok(self)
+    }
+
+    /// Returns the ancestors that were deleted with the `top`, the highest first. Adds the ACLs of their parents and of
+    /// the top's parent to `past`.
+    async fn read_above(
+        &self,
+        top: &TreeNode,
+        past: &mut PastZnodes,
+        state: State<'_>,
+        client: &Client,
+        present: &Present,
+    ) -> Result<Vec<TreeNode>, Failure> {
+        let state_at = |zxid| if zxid == self.zxid { state } else { State::Past(PointInTime::Zxid(zxid)) };
+        // Each with the zxid of its state.
+        let mut lineage = Vec::new();
+        for ImportedZnode { path, .. } in present.missing_ancestors.iter().rev() {
+            // Others may have written to an ancestor between the first chosen txn and its deletion.
+            let is_chosen = self.is_partial && self.changes.at(path).is_some_and(|at_path| at_path.first.is_some());
+            let zxid = match self.changes.deletions_at(path) {
+                [last, ..] if is_chosen => last.zxid - 1,
+                _ => self.zxid,
+            };
+            let unreadable = || Error::new(Reason::NoAuth, format!("{path} was deleted, too, and you may not read it"));
+            lineage.push((state_at(zxid).znode(client, path).await?.ok_or_else(unreadable)?, zxid));
+        }
+        lineage.push((top.clone(), past.top_zxid));
+
+        for (index, (znode, zxid)) in lineage.iter().enumerate() {
+            let parent = parent_of(&znode.path).unwrap_or("/");
+            let is_unchanged =
+                present.stat(parent).is_some_and(|now| now.aversion == 0 && now.czxid < znode.stat.czxid);
+            let acl = match lineage[..index].last() {
+                Some((parent, parents_zxid)) if parents_zxid == zxid => parent.acl.clone(),
+                _ if is_unchanged => None,
+                _ => state_at(*zxid).znode(client, parent).await?.and_then(|parent| parent.acl),
+            };
+            past.parent_acls.extend(acl.map(|acl| (znode.path.clone(), acl)));
+        }
+        lineage.pop();
+        Ok(lineage.into_iter().map(|(ancestor, _)| ancestor).collect())
     }
 
     /// Whether an undo deletes this present znode, unless the earlier state has its path.
@@ -217,14 +263,4 @@ pub(super) fn is_lasting(mode: CreateMode, has_data: bool) -> bool {
 
 fn is_persistent(znode: &TreeNode) -> bool {
     is_lasting(znode.mode, znode.stat.data_length > 0)
-}
-
-/// The ancestors of the top that were deleted with it, the highest first.
-async fn missing_ancestors(state: State<'_>, client: &Client, present: &Present) -> Result<Vec<TreeNode>, Failure> {
-    let mut ancestors = Vec::new();
-    for ImportedZnode { path, .. } in present.missing_ancestors.iter().rev() {
-        let unreadable = || Error::new(Reason::NoAuth, format!("{path} was deleted, too, and you may not read it"));
-        ancestors.push(state.znode(client, path).await?.ok_or_else(unreadable)?);
-    }
-    Ok(ancestors)
 }

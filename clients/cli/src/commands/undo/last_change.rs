@@ -72,16 +72,16 @@ impl LastChange {
 
     /// Says if the user may have meant another txn.
     pub(super) fn warn(&self) {
-        // Every `deleteall` takes back the creations of its znodes, so it counts only if those were one txn.
-        if let Some(reverted) = self.reverts
-            && (self.has_written || self.newest_reverted == self.reverts)
-        {
+        let Some(reverted) = self.reverts.map(hex) else { return };
+        let zxid = hex(self.zxid);
+        if self.has_written {
             print_message(format_args!(
-                "warning: transaction {} looks like an undo of {}, and undoing it makes that change again; --only is \
-                 safe to repeat",
-                hex(self.zxid),
-                hex(reverted)
+                "warning: transaction {zxid} looks like an undo of {reverted}, and undoing it makes that change again; \
+                 --only is safe to repeat"
             ));
+        } else if self.newest_reverted == self.reverts {
+            // An ordinary deletion looks the same, so this is no warning.
+            print_message(format_args!("this brings back what transaction {reverted} had created"));
         }
     }
 

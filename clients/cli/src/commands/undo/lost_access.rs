@@ -3,121 +3,102 @@
 //! A znode that exists keeps its ACL. But a deleted one comes back with an ACL from the past, which has missed two
 //! kinds of changes: those of its own ACL before its deletion, and those of its parent's ACL, which
 //! `quorate access remove` and `quorate protect` would have passed on to it.
+//!
+//! Owners also take access away by creating a znode or its parent again with a stricter ACL. But anyone may have
+//! created a znode there, and a stranger must not lock the owners out. So such a znode counts only if it shares an
+//! owner with the earlier one, or is in a protected subtree.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_client::{Acl, AclEntry, Client, Error, Perms, PointInTime, TreeNode};
+use quorate_client::{Acl, AclEntry, Perms, TreeNode};
 
-use super::changes::{Changes, PastChange};
-use super::past_znodes;
+use super::last_acls::LastAcls;
 use crate::acl_entries::{beyond, for_descendants, is_stricter, names};
 use crate::commands::apply::present::Present;
+use crate::exit::Failure;
 use crate::exposure::{grants_all, lineage_of, parent_of};
-use crate::state::State;
+use crate::text::escape_line;
 
-/// The ACLs with which znodes were deleted, where those may differ from the ones in the earlier state.
-#[derive(Default)]
-pub(super) struct LastAcls {
-    /// Of the znodes of that state.
-    own: BTreeMap<String, Acl>,
-    /// Of the last znodes that were created again at their paths.
-    of_successors: BTreeMap<String, Acl>,
-}
-
-impl LastAcls {
-    pub(super) async fn read(
-        znodes: &[TreeNode],
-        changes: &Changes,
-        client: &Client,
-        top: &str,
-        present: &Present,
-    ) -> Result<LastAcls, Error> {
-        let mut own = BTreeMap::new();
-        let mut of_successors = BTreeMap::new();
-        for TreeNode { path, stat, .. } in znodes.iter().filter(|znode| is_deleted(znode, present)) {
-            let deletions = changes.at(path).map_or(&[][..], |at_path| &at_path.deletions);
-            let has_new_acl = |last: &&PastChange| last.stat.czxid == stat.czxid && last.stat.aversion != stat.aversion;
-            own.extend(deletions.iter().find(has_new_acl).map(|last| (path.as_str(), *last)));
-            let is_successor = |last: &&PastChange| last.stat.czxid > stat.czxid && !last.stat.is_ephemeral();
-            of_successors.extend(deletions.first().filter(is_successor).map(|last| (path.as_str(), *last)));
-        }
-        let own = acls_before(own, client, top).await?;
-        Ok(LastAcls { own, of_successors: acls_before(of_successors, client, top).await? })
-    }
-}
-
-async fn acls_before(
-    mut deletions: BTreeMap<&str, PastChange>,
-    client: &Client,
-    top: &str,
-) -> Result<BTreeMap<String, Acl>, Error> {
-    let mut znodes = Vec::new();
-    for (ancestor, deletion) in Vec::from_iter(deletions.extract_if(.., |path, _| path.len() < top.len())) {
-        znodes.extend(State::Past(PointInTime::Zxid(deletion.zxid - 1)).znode(client, ancestor).await?);
-    }
-    let found = past_znodes::before(client, top, deletions.clone()).await?;
-    znodes.extend(found.into_values().filter(|znode| deletions.contains_key(znode.path.as_str())));
-    Ok(znodes.iter().filter_map(acl_of).collect())
-}
-
-/// Narrows the ACLs of the `znodes` that were deleted since the `state`. Returns the paths whose ACLs it has changed.
-/// `ancestors` has further znodes of that state. The znodes are in an order with parents first.
-pub(super) async fn take_away(
+/// Narrows the ACLs of the earlier `znodes` that were deleted since. Returns the paths whose ACLs it has changed. The
+/// znodes are in an order with parents first, and `parent_acls` has the ACL that the parent of each had then.
+pub(super) fn take_away(
     znodes: &mut [TreeNode],
-    ancestors: &BTreeMap<String, TreeNode>,
+    parent_acls: &BTreeMap<String, Acl>,
     last: &LastAcls,
-    state: State<'_>,
-    client: &Client,
     present: &Present,
-) -> Result<BTreeSet<String>, Error> {
-    let mut earlier: BTreeMap<String, Acl> = ancestors.values().chain(&*znodes).filter_map(acl_of).collect();
-    // The present stat of the znode above all of them.
-    let mut above = None;
-    if let Some(highest) = znodes.first().filter(|znode| is_deleted(znode, present))
-        && let Some(parent) = parent_of(&highest.path).filter(|parent| !earlier.contains_key(*parent))
-    {
-        above = client.exists(parent).await.ok().and_then(|found| Some((parent.to_owned(), found.stat?)));
-        if above.as_ref().is_some_and(|(_, stat)| stat.aversion != 0 || stat.czxid > highest.stat.czxid) {
-            earlier.extend(state.znode(client, parent).await?.as_ref().and_then(acl_of));
-        }
-    }
-    let present_czxid = |path: &str| match &above {
-        Some((parent, stat)) if parent == path => Some(stat.czxid),
-        _ => present.znodes.get(path).map(|znode| znode.stat.czxid),
-    };
-
+) -> Result<BTreeSet<String>, Failure> {
     // The ACLs of the znodes that come back.
     let mut coming: BTreeMap<String, Acl> = BTreeMap::new();
     let mut narrowed = BTreeSet::new();
-    for znode in znodes.iter_mut().filter(|znode| is_deleted(znode, present)) {
+    for znode in znodes {
         let Some(then) = znode.acl.clone() else { continue };
-        let acl_after = |path: &str| coming.get(path).or_else(|| present.acl(path));
-        let parent = parent_of(&znode.path).unwrap_or("/");
-        let mut acl = last.own.get(&znode.path).map_or_else(|| then.clone(), |own| with_own_changes(&then, own));
+        let own = last.at(&znode.path).find(|(deletion, _)| deletion.stat.czxid == znode.stat.czxid);
+        let mut acl = own.map_or_else(|| then.clone(), |(_, own)| with_own_changes(&then, own));
         if !present.znodes.contains_key(&znode.path) {
-            if let Some(successor) = last.of_successors.get(&znode.path) {
-                acl = without_newcomers(&with_own_changes(&acl, successor), &acl);
-            }
-            if let (Some(before), Some(after)) = (earlier.get(parent), acl_after(parent)) {
+            acl = after_successors(acl, znode, last);
+            if let Some(before) = parent_acls.get(&znode.path) {
+                let acl_after = |path: &str| coming.get(path).or_else(|| present.acl(path));
+                let parent = parent_of(&znode.path).unwrap_or("/");
                 let is_protected = lineage_of(parent).filter_map(acl_after).any(Acl::is_for_subtree);
-                let changed = with_parents_changes(acl.clone(), before, after, is_protected);
-                let is_new_parent = present_czxid(parent).is_some_and(|czxid| czxid > znode.stat.czxid);
-                acl = if is_new_parent { without_newcomers(&changed, &acl) } else { changed };
+                let is_new_parent = present.stat(parent).is_some_and(|now| now.czxid > znode.stat.czxid);
+                acl = match acl_after(parent) {
+                    Some(after) if is_new_parent => {
+                        let acl = after_deleted_parents(acl, znode, before, last);
+                        under_new_parent(acl, before, after, is_protected).ok_or_else(|| nobody_left(znode, parent))?
+                    }
+                    Some(after) => with_parents_changes(acl, before, after, is_protected),
+                    None => acl,
+                };
             }
             coming.insert(znode.path.clone(), acl.clone());
-            narrowed.extend((acl != then).then(|| znode.path.clone()));
+            if acl != then {
+                narrowed.insert(znode.path.clone());
+            }
         }
         znode.acl = Some(acl);
     }
     Ok(narrowed)
 }
 
-fn is_deleted(znode: &TreeNode, present: &Present) -> bool {
-    present.znodes.get(&znode.path).is_none_or(|now| now.stat.czxid != znode.stat.czxid)
+/// Takes away what the later znodes at the same path did not grant.
+fn after_successors(mut acl: Acl, znode: &TreeNode, last: &LastAcls) -> Acl {
+    for (deletion, successor) in last.at(&znode.path).filter(|(deletion, _)| deletion.stat.czxid > znode.stat.czxid) {
+        // Everybody owns an open znode, so it takes more than a private successor to close it.
+        let was_closed = deletion.stat.aversion != 0 || successor.is_for_subtree();
+        if shares_an_owner(&acl, successor) && (was_closed || !grants_all(&acl, Perms::ADMIN)) {
+            acl = without_newcomers(&with_own_changes(&acl, successor), &acl).unwrap_or(acl);
+        }
+    }
+    acl
 }
 
-fn acl_of(znode: &TreeNode) -> Option<(String, Acl)> {
-    Some((znode.path.clone(), znode.acl.clone()?))
+/// Takes away what the parent had lost at each of its deletions. `before` is its earlier ACL.
+fn after_deleted_parents(mut acl: Acl, znode: &TreeNode, before: &Acl, last: &LastAcls) -> Acl {
+    let parent = parent_of(&znode.path).unwrap_or("/");
+    for (deletion, after) in last.at(parent).filter(|(deletion, _)| deletion.zxid > znode.stat.czxid) {
+        acl = match deletion.stat.czxid > znode.stat.czxid {
+            true => under_new_parent(acl.clone(), before, after, false).unwrap_or(acl),
+            false => with_parents_changes(acl, before, after, after.is_for_subtree()),
+        };
+    }
+    acl
+}
+
+/// As [`with_parents_changes`], for a parent that was created again. Returns `None` if nobody keeps access.
+fn under_new_parent(acl: Acl, before: &Acl, after: &Acl, is_protected: bool) -> Option<Acl> {
+    if !is_protected && !shares_an_owner(before, after) {
+        return Some(acl);
+    }
+    without_newcomers(&with_parents_changes(acl.clone(), before, after, is_protected), &acl)
+}
+
+fn nobody_left(znode: &TreeNode, parent: &str) -> Failure {
+    Failure::Other(format!(
+        "nothing was changed: {} was created again without access for any of the users of {}; give one of them access \
+         to it, or leave that znode out with --exclude",
+        escape_line(parent),
+        escape_line(&znode.path)
+    ))
 }
 
 /// `last` is the ACL with which the znode was deleted.
@@ -145,9 +126,22 @@ fn with_parents_changes(acl: Acl, before: &Acl, after: &Acl, is_protected: bool)
 }
 
 /// Anyone may have created a znode again, so the ACL that follows from it must grant nothing beyond the `earlier` one.
-fn without_newcomers(acl: &Acl, earlier: &Acl) -> Acl {
+/// Returns `None` if nothing is left.
+fn without_newcomers(acl: &Acl, earlier: &Acl) -> Option<Acl> {
     let rest = without(acl, &Vec::from_iter(beyond(acl, earlier)));
-    if for_descendants(&rest).0.is_empty() { earlier.clone() } else { rest }
+    (!for_descendants(&rest).0.is_empty()).then_some(rest)
+}
+
+/// The owners of the `earlier` ACL are its administrators. If it has none, they are its writers, or else its readers.
+fn shares_an_owner(earlier: &Acl, other: &Acl) -> bool {
+    let is_granted = |perms: &Perms| earlier.0.iter().any(|entry| entry.perms.contains(*perms));
+    let perms = [Perms::ADMIN, Perms::WRITE].into_iter().find(is_granted).unwrap_or(Perms::READ);
+    let is_owner = |entry: &&AclEntry| entry.perms.contains(perms);
+    other.0.iter().filter(is_owner).any(|new| {
+        let is_same =
+            |old: &AclEntry| old.scheme == "world" || new.scheme == "world" || names(old, &new.scheme, &new.id);
+        earlier.0.iter().filter(is_owner).any(is_same)
+    })
 }
 
 fn without(acl: &Acl, lost: &[AclEntry]) -> Acl {

@@ -1,0 +1,87 @@
+//! `LastAcls`: the ACLs with which znodes were deleted. The history does not list changes of ACLs, so each comes from
+//! the state just before the deletion.
+
+use std::collections::BTreeMap;
+
+use quorate_client::{Acl, Client, Error, PointInTime, TreeNode};
+
+use super::changes::{Changes, PastChange};
+use super::past_znodes::PastZnodes;
+use crate::commands::apply::present::Present;
+use crate::exposure::parent_of;
+use crate::state::State;
+
+/// The number of deletions at one path whose ACLs are read. Each can take a pass over the log.
+const DELETIONS_MAX: usize = 10;
+
+#[derive(Default)]
+pub(super) struct LastAcls {
+    /// Newest first.
+    by_path: BTreeMap<String, Vec<(PastChange, Acl)>>,
+    pub(super) is_complete: bool,
+}
+
+impl LastAcls {
+    /// Reads those that may have taken access to the earlier `znodes` away: their own, those of znodes that were created
+    /// again at their paths, and those of their former parents.
+    pub(super) async fn read(
+        znodes: &[TreeNode],
+        changes: &Changes,
+        client: &Client,
+        top: &str,
+        present: &Present,
+    ) -> Result<LastAcls, Error> {
+        let mut wanted: BTreeMap<&str, BTreeMap<u64, PastChange>> = BTreeMap::new();
+        for TreeNode { path, stat, .. } in znodes {
+            for last in changes.deletions_at(path) {
+                let has_new_acl = last.stat.czxid == stat.czxid && last.stat.aversion != stat.aversion;
+                if has_new_acl || last.stat.czxid > stat.czxid {
+                    wanted.entry(path).or_default().insert(last.zxid, *last);
+                }
+            }
+            let Some(parent) = parent_of(path) else { continue };
+            if present.stat(parent).is_some_and(|now| now.czxid > stat.czxid) {
+                let may_differ = |last: &&PastChange| last.stat.aversion != 0 || last.stat.czxid > stat.czxid;
+                for last in changes.deletions_at(parent).iter().filter(may_differ) {
+                    wanted.entry(parent).or_default().insert(last.zxid, *last);
+                }
+            }
+        }
+
+        let mut by_path: BTreeMap<String, Vec<_>> = BTreeMap::new();
+        for _ in 0..DELETIONS_MAX {
+            let mut newest = BTreeMap::new();
+            for (path, deletions) in &mut wanted {
+                newest.extend(deletions.pop_last().map(|(_, last)| (*path, last)));
+            }
+            for znode in znodes_before(newest.clone(), client, top).await? {
+                if let (Some(last), Some(acl)) = (newest.get(znode.path.as_str()), znode.acl) {
+                    by_path.entry(znode.path).or_default().push((*last, acl));
+                }
+            }
+        }
+        Ok(LastAcls { by_path, is_complete: wanted.values().all(BTreeMap::is_empty) })
+    }
+
+    /// The deletions at a path with their ACLs, oldest first.
+    pub(super) fn at(&self, path: &str) -> impl Iterator<Item = &(PastChange, Acl)> {
+        self.by_path.get(path).into_iter().flatten().rev()
+    }
+}
+
+/// Leaves out the znodes that the caller may not read.
+async fn znodes_before(
+    mut deletions: BTreeMap<&str, PastChange>,
+    client: &Client,
+    top: &str,
+) -> Result<Vec<TreeNode>, Error> {
+    let mut znodes = Vec::new();
+    for (ancestor, deletion) in Vec::from_iter(deletions.extract_if(.., |path, _| path.len() < top.len())) {
+        znodes.extend(State::Past(PointInTime::Zxid(deletion.zxid - 1)).znode(client, ancestor).await?);
+    }
+    let is_deleted_one =
+        |znode: &TreeNode| deletions.get(&*znode.path).is_some_and(|it| it.stat.czxid == znode.stat.czxid);
+    let found = PastZnodes::before(client, top, deletions.clone()).await?;
+    znodes.extend(found.znodes.into_values().filter(is_deleted_one));
+    Ok(znodes)
+}
