@@ -206,9 +206,7 @@ impl Undo {
         let warning = "warning: the ACLs that come back grant more than the protected subtree around them does";
         print_list(warning, &destination.gains(&created));
         if !earlier.knows_lost_access && !created.is_empty() {
-            print_message(
-                "warning: the history does not reach back that far, so access that was taken away since may come back",
-            );
+            print_message("warning: not all later ACLs are known, so access that was taken away since may come back");
         }
         warn_of_queues(&plan);
         rehearsed?;

@@ -48,18 +48,26 @@ export async function withoutLostAccess(top, earlier, present, changes) {
     const ends = endsOf(znode);
     let acl = withOwnChanges(then, ends.find(({ isSuccessor }) => !isSuccessor)?.acl ?? then);
     if (present.has(path)) return { ...znode, acl };
-    for (const end of ends.filter(({ isSuccessor }) => isSuccessor)) acl = afterSuccessor(acl, end.acl, end.stat);
+    for (const end of ends.filter(({ isSuccessor }) => isSuccessor)) {
+      if (isOfOwners(end, acl)) acl = withoutNewcomers(withOwnChanges(acl, end.acl), acl) ?? acl;
+    }
     const parent = byPath.get(parentOf(path));
     const isProtected = ["/", ...lineageOf(parentOf(path))].some((above) => protects(after.get(above)));
-    if (parent && isAfter(present.get(parent.path)?.czxid, stat)) {
+    if (parent?.acl && isAfter(present.get(parent.path)?.czxid, stat)) {
+      let deletedWith = parent.acl;
       for (const end of endsOf(parent)) {
-        acl = end.isSuccessor
-          ? (underNewParent(acl, parent.acl, end.acl, false) ?? acl)
-          : withParentsChanges(acl, parent.acl, end.acl, protects(end.acl));
+        if (!end.isSuccessor) {
+          acl = withParentsChanges(acl, parent.acl, end.acl, protects(end.acl));
+          deletedWith = end.acl;
+        } else if (isOfOwners(end, parent.acl)) {
+          acl = underNewParent(acl, parent.acl, end.acl, false) ?? acl;
+        }
       }
-      const rest = underNewParent(acl, parent.acl, after.get(parent.path), isProtected);
-      if (!rest) throw nobodyLeft(path);
-      acl = rest;
+      for (const former of [deletedWith, parent.acl]) {
+        const rest = underNewParent(acl, former, after.get(parent.path), isProtected);
+        if (!rest) throw nobodyLeft(path);
+        acl = rest;
+      }
     } else {
       acl = withParentsChanges(acl, parent?.acl, after.get(parentOf(path)), isProtected);
     }
@@ -75,7 +83,7 @@ const isAfter = (zxid, stat) => BigInt(zxid ?? 0) > BigInt(stat.czxid);
 
 const nobodyLeft = (/** @type {string} */ path) =>
   new Error(
-    `${parentOf(path)} was created again without access for any of the users of ${path}: give one of them access first`,
+    `${parentOf(path)} was created again without access for any of the users of ${path}: give one of them access`,
   );
 
 /** Reads the ACLs with which znodes were deleted. @param {string} top @param {Api.PastChange[]} deletions */
@@ -103,22 +111,22 @@ async function aclsBefore(top, deletions) {
   return acls;
 }
 
-/** @param {Entries} acl @param {Entries} successor A later znode at the same path. @param {Api.Stat} stat Its stat. */
-function afterSuccessor(acl, successor, stat) {
+/**
+ * Whether a znode that was created again, and deleted with this ACL and stat, speaks for the owners of the earlier one.
+ * @param {{ acl: Entries, stat: Api.Stat }} successor @param {Entries} earlier
+ */
+function isOfOwners({ acl, stat }, earlier) {
   // Everybody owns an open znode, so it takes more than a private successor to close it.
-  const isEverybodys = acl.some(({ scheme, perms }) => scheme === "world" && perms.includes("a"));
-  const wasClosed = stat.aversion !== 0 || protects(successor);
-  if (!sharesAnOwner(acl, successor) || (isEverybodys && !wasClosed)) return acl;
-  return withoutNewcomers(withOwnChanges(acl, successor), acl) ?? acl;
+  const isEverybodys = earlier.some(({ scheme, perms }) => scheme === "world" && perms.includes("a"));
+  return sharesAnOwner(earlier, acl) && (stat.aversion !== 0 || protects(acl) || !isEverybodys);
 }
 
 /**
  * As `withParentsChanges`, for a parent that was created again. Returns `null` if nobody keeps access.
- * @param {Entries} acl @param {Entries | undefined} before @param {Entries | undefined} after
- * @param {boolean} isProtected
+ * @param {Entries} acl @param {Entries} before @param {Entries | undefined} after @param {boolean} isProtected
  */
 function underNewParent(acl, before, after, isProtected) {
-  if (!before || !after || (!isProtected && !sharesAnOwner(before, after))) return acl;
+  if (!after || (!isProtected && !sharesAnOwner(before, after))) return acl;
   return withoutNewcomers(withParentsChanges(acl, before, after, isProtected), acl);
 }
 

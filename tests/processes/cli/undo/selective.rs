@@ -165,6 +165,7 @@ fn lost_access_stays_lost_if_parents_were_deleted_or_znodes_were_created_again()
         (shared, format!("delete TOP; create TOP; setAcl TOP {own}; delete TOP; create TOP")),
         (shared, format!("create TOP/key; setAcl TOP/key {own}; delete TOP/key; create TOP/key; delete TOP/key")),
         ("world:anyone:cdrwa", "protect TOP; delete TOP; create TOP".to_owned()),
+        ("world:anyone:cdrwa", format!("protect TOP {shared}; delete TOP; protect TOP")),
     ];
     for (number, (acl, later)) in cases.iter().enumerate() {
         let top = format!("/{number}");
@@ -193,11 +194,12 @@ fn znode_of_a_stranger_locks_no_owner_out() {
         ("jwt:local/ann:cdrwa", "create TOP/key; setAcl TOP/key world:anyone:r; delete TOP/key"),
         ("jwt:local/ann:cdrwa", "delete TOP; create TOP x world:anyone:cr,jwt:local/bob:a"),
         ("world:anyone:cdrwa", "create TOP/key x world:anyone:r; delete TOP/key"),
+        ("world:anyone:cdrwa", "delete TOP; create TOP x world:anyone:r,jwt:local/bob:cdrwa; delete TOP; create TOP"),
         ("world:anyone:cdrwa", "create TOP/key x world:anyone:r,jwt:local/bob:cdrwa; delete TOP/key"),
     ];
     for (number, (acl, later)) in cases.into_iter().enumerate() {
         let top = format!("/{number}");
-        ann.ok(&format!("create {top} x jwt:local/ann:cdrwa,world:anyone:cdr"));
+        ann.ok(&format!("create {top} x {acl},world:anyone:cdr"));
         ann.ok(&format!("create {top}/key good {acl}"));
         let expected = ann.ok(&format!("getAcl {top}/key"));
         ann.ok(&format!("delete {top}/key"));
@@ -239,6 +241,14 @@ fn each_znode_of_several_transactions_comes_from_its_own_time() {
     ann.ok(&undo);
     assert_eq!(values(ann, ["/app", "/app/key"]), ["new", "1"]);
     check(ann.run(&undo), 0, "nothing to undo");
+
+    // A library creates the parent again, and the server removes it.
+    ann.all_ok(&["put /team config", "deleteall /team --yes"]);
+    let deletion = ann.last_zxid();
+    bob.all_ok(&["create -c /team", "delete /team"]);
+    ann.ok(&format!("undo /team/key --only {deletion} --yes"));
+    assert_eq!(values(ann, ["/team", "/team/key"]), ["config", "secret"]);
+    check(bob.run("create /team/own"), 5, "");
 }
 
 #[test]

@@ -42,6 +42,8 @@ pub(super) struct PathChanges {
     pub(super) first: Option<PastChange>,
     /// A txn after that change which is not chosen.
     pub(super) overwritten_by: Option<OtherTxn>,
+    /// The first chosen txn that has deleted a znode there.
+    pub(super) chosen_deletion: Option<u64>,
     /// The first txn so far that is not chosen.
     pub(super) other: Option<OtherTxn>,
     /// The deletions, newest first, but only the last one and those of znodes whose ACLs were changed.
@@ -158,6 +160,15 @@ impl Changes {
 }
 
 impl PathChanges {
+    /// For an ancestor of the subtree: the txn before which it was as it should come back. What others have written to
+    /// it before its deletion stays.
+    pub(super) fn first_to_undo(&self) -> Option<u64> {
+        match self.first {
+            Some(first) if first.kind != EventKind::Created && self.overwritten_by.is_none() => Some(first.zxid),
+            _ => self.chosen_deletion,
+        }
+    }
+
     /// Takes the changes newest first. Returns whether this one is chosen.
     fn add(&mut self, page: &History, at: usize, present: &Present, selection: &Selection) -> bool {
         let event = &page.changes[at];
@@ -178,6 +189,9 @@ impl PathChanges {
                 self.other = Some(OtherTxn { zxid: event.zxid, time_ms, author: author.cloned() });
             }
             return false;
+        }
+        if is_deletion {
+            self.chosen_deletion = Some(event.zxid);
         }
         if is_undoable {
             self.first = Some(change);

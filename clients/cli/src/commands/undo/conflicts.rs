@@ -42,8 +42,9 @@ pub(super) fn check(
         }
         for parent in lineage_of(path).skip(1).take_while(|parent| present.stat(parent).is_none()) {
             let Some(at_parent) = changes.at(parent) else { continue };
-            let other = if at_parent.first.is_some() { &at_parent.overwritten_by } else { &at_parent.other };
-            conflicts.extend(other.as_ref().map(|other| (parent, Some(other))));
+            if let (None, Some(other)) = (at_parent.chosen_deletion, &at_parent.other) {
+                conflicts.entry(parent).or_insert(Some(other));
+            }
         }
     }
     if conflicts.is_empty() {

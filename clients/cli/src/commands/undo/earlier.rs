@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use futures_util::TryStreamExt as _;
 use quorate_client::{Acl, Client, CreateMode, Error, EventKind, PointInTime, Reason, TreeNode};
 
-use super::changes::Changes;
+use super::changes::{Changes, PathChanges};
 use super::last_acls::LastAcls;
 use super::past_znodes::PastZnodes;
 use super::selection::Selection;
@@ -150,10 +150,8 @@ impl Earlier {
         // Each with the zxid of its state.
         let mut lineage = Vec::new();
         for ImportedZnode { path, .. } in present.missing_ancestors.iter().rev() {
-            // Others may have written to an ancestor between the first chosen txn and its deletion.
-            let is_chosen = self.is_partial && self.changes.at(path).is_some_and(|at_path| at_path.first.is_some());
-            let zxid = match self.changes.deletions_at(path) {
-                [last, ..] if is_chosen => last.zxid - 1,
+            let zxid = match self.changes.at(path).and_then(PathChanges::first_to_undo) {
+                Some(first) if self.is_partial => first - 1,
                 _ => self.zxid,
             };
             let unreadable = || Error::new(Reason::NoAuth, format!("{path} was deleted, too, and you may not read it"));

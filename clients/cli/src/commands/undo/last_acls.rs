@@ -16,7 +16,7 @@ const DELETIONS_MAX: usize = 10;
 
 #[derive(Default)]
 pub(super) struct LastAcls {
-    /// Newest first.
+    /// Oldest first.
     by_path: BTreeMap<String, Vec<(PastChange, Acl)>>,
     pub(super) is_complete: bool,
 }
@@ -50,12 +50,12 @@ impl LastAcls {
 
         let mut by_path: BTreeMap<String, Vec<_>> = BTreeMap::new();
         for _ in 0..DELETIONS_MAX {
-            let mut newest = BTreeMap::new();
+            let mut oldest = BTreeMap::new();
             for (path, deletions) in &mut wanted {
-                newest.extend(deletions.pop_last().map(|(_, last)| (*path, last)));
+                oldest.extend(deletions.pop_first().map(|(_, last)| (*path, last)));
             }
-            for znode in znodes_before(newest.clone(), client, top).await? {
-                if let (Some(last), Some(acl)) = (newest.get(znode.path.as_str()), znode.acl) {
+            for znode in znodes_before(oldest.clone(), client, top).await? {
+                if let (Some(last), Some(acl)) = (oldest.get(znode.path.as_str()), znode.acl) {
                     by_path.entry(znode.path).or_default().push((*last, acl));
                 }
             }
@@ -65,7 +65,7 @@ impl LastAcls {
 
     /// The deletions at a path with their ACLs, oldest first.
     pub(super) fn at(&self, path: &str) -> impl Iterator<Item = &(PastChange, Acl)> {
-        self.by_path.get(path).into_iter().flatten().rev()
+        self.by_path.get(path).into_iter().flatten()
     }
 }
 

@@ -10,7 +10,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_client::{Acl, AclEntry, Perms, TreeNode};
+use quorate_client::{Acl, AclEntry, Perms, Stat, TreeNode};
 
 use super::last_acls::LastAcls;
 use crate::acl_entries::{beyond, for_descendants, is_stricter, names};
@@ -43,8 +43,10 @@ pub(super) fn take_away(
                 let is_new_parent = present.stat(parent).is_some_and(|now| now.czxid > znode.stat.czxid);
                 acl = match acl_after(parent) {
                     Some(after) if is_new_parent => {
-                        let acl = after_deleted_parents(acl, znode, before, last);
-                        under_new_parent(acl, before, after, is_protected).ok_or_else(|| nobody_left(znode, parent))?
+                        let (acl, deleted_with) = after_deleted_parents(acl, znode, before, last);
+                        let narrow = |acl, former| under_new_parent(acl, former, after, is_protected);
+                        let rest = [deleted_with, before].into_iter().try_fold(acl, narrow);
+                        rest.ok_or_else(|| nobody_left(znode, parent))?
                     }
                     Some(after) => with_parents_changes(acl, before, after, is_protected),
                     None => acl,
@@ -63,25 +65,34 @@ pub(super) fn take_away(
 /// Takes away what the later znodes at the same path did not grant.
 fn after_successors(mut acl: Acl, znode: &TreeNode, last: &LastAcls) -> Acl {
     for (deletion, successor) in last.at(&znode.path).filter(|(deletion, _)| deletion.stat.czxid > znode.stat.czxid) {
-        // Everybody owns an open znode, so it takes more than a private successor to close it.
-        let was_closed = deletion.stat.aversion != 0 || successor.is_for_subtree();
-        if shares_an_owner(&acl, successor) && (was_closed || !grants_all(&acl, Perms::ADMIN)) {
+        if is_of_owners(successor, &deletion.stat, &acl) {
             acl = without_newcomers(&with_own_changes(&acl, successor), &acl).unwrap_or(acl);
         }
     }
     acl
 }
 
-/// Takes away what the parent had lost at each of its deletions. `before` is its earlier ACL.
-fn after_deleted_parents(mut acl: Acl, znode: &TreeNode, before: &Acl, last: &LastAcls) -> Acl {
+/// Takes away what the parent had lost at each of its deletions. `before` is its earlier ACL. Also returns the ACL with
+/// which the earlier parent was deleted.
+fn after_deleted_parents<'a>(mut acl: Acl, znode: &TreeNode, before: &'a Acl, last: &'a LastAcls) -> (Acl, &'a Acl) {
     let parent = parent_of(&znode.path).unwrap_or("/");
+    let mut deleted_with = before;
     for (deletion, after) in last.at(parent).filter(|(deletion, _)| deletion.zxid > znode.stat.czxid) {
-        acl = match deletion.stat.czxid > znode.stat.czxid {
-            true => under_new_parent(acl.clone(), before, after, false).unwrap_or(acl),
-            false => with_parents_changes(acl, before, after, after.is_for_subtree()),
-        };
+        if deletion.stat.czxid <= znode.stat.czxid {
+            acl = with_parents_changes(acl, before, after, after.is_for_subtree());
+            deleted_with = after;
+        } else if is_of_owners(after, &deletion.stat, before) {
+            acl = under_new_parent(acl.clone(), before, after, false).unwrap_or(acl);
+        }
     }
-    acl
+    (acl, deleted_with)
+}
+
+/// Whether a znode that was created again, and deleted with this ACL and stat, speaks for the earlier owners.
+fn is_of_owners(successor: &Acl, stat: &Stat, earlier: &Acl) -> bool {
+    // Everybody owns an open znode, so it takes more than a private successor to close it.
+    let was_closed = stat.aversion != 0 || successor.is_for_subtree();
+    shares_an_owner(earlier, successor) && (was_closed || !grants_all(earlier, Perms::ADMIN))
 }
 
 /// As [`with_parents_changes`], for a parent that was created again. Returns `None` if nobody keeps access.
@@ -94,8 +105,8 @@ fn under_new_parent(acl: Acl, before: &Acl, after: &Acl, is_protected: bool) -> 
 
 fn nobody_left(znode: &TreeNode, parent: &str) -> Failure {
     Failure::Other(format!(
-        "nothing was changed: {} was created again without access for any of the users of {}; give one of them access \
-         to it, or leave that znode out with --exclude",
+        "nothing was changed: {} was created again without access for any of the users of {}; give one of them their \
+         former permissions on it, or undo only the other znodes",
         escape_line(parent),
         escape_line(&znode.path)
     ))
