@@ -11,7 +11,7 @@ use super::load::Measurement;
 const WARM_UP_DURATION: Duration = Duration::from_secs(10);
 
 /// Duration of the warm-up of a program that is compiled already.
-const SHORT_WARM_UP: Duration = Duration::from_secs(1);
+pub(crate) const SHORT_WARM_UP: Duration = Duration::from_secs(1);
 
 /// Number of operations after which a server is warm: a JVM compiles code only after a number of calls.
 const WARM_UP_OPERATIONS: u64 = 20_000;
@@ -89,7 +89,7 @@ impl Comparison {
 }
 
 impl Medians {
-    fn of(runs: &[Measurement]) -> Medians {
+    pub(crate) fn of(runs: &[Measurement]) -> Medians {
         let median_of = |value: &dyn Fn(&Measurement) -> f64| median(runs.iter().map(value).collect());
         let quantile_ms =
             |run: &Measurement, quantile| run.result.latencies.value_at_quantile(quantile) as f64 / 1000.0;
@@ -101,14 +101,14 @@ impl Medians {
         }
     }
 
-    fn describe(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         let Medians { rate, cpu_us, p50_ms, p99_ms } = self;
         format!("{rate:.0} /s ({cpu_us:.2} µs CPU, p50 {p50_ms:.2} ms, p99 {p99_ms:.2} ms)")
     }
 }
 
 /// Runs `load` until the server is warm, and ignores the results.
-async fn warm_up(load: &mut impl Load) {
+pub(crate) async fn warm_up(load: &mut impl Load) {
     let mut operations = 0;
     for _ in 0..WARM_UP_RUNS_MAX {
         operations += load(WARM_UP_DURATION).await.result.operations;

@@ -29,6 +29,8 @@
 //! | `locks` | a thousand contenders for a lock, compared with etcd |
 //! | `churn` | short sessions, compared with ZooKeeper |
 //! | `ensemble` | several servers: total CPU time, latency, a server that restarts or joins |
+//! | `writes` | sets at three servers, compared with their floor and ZooKeeper, or with another build |
+//! | `write_floor` | three processes that only send, write and sync |
 //! | `failover` | time without writes when a leader fails |
 //! | `bursts` | elections and the waits of another client while clients give the leader much work at once |
 //! | `threads` | the CPU time of the main thread, and the gain of a second API thread |
@@ -81,6 +83,8 @@ mod tokens;
 mod undo;
 mod undo_from_disk;
 mod watches;
+mod write_floor;
+mod writes;
 mod zookeeper;
 mod zookeeper_api;
 
@@ -142,6 +146,8 @@ enum Group {
     Zookeeper,
     /// Several servers: CPU time, latency, a server that restarts or joins.
     Ensemble,
+    /// Sets at three servers, compared with their floor and with ZooKeeper.
+    Writes,
     /// Time without writes when a leader fails.
     Failover,
     /// Much work at once at the leader of three.
@@ -183,8 +189,9 @@ struct Arguments {
     #[arg(long)]
     dir: Option<PathBuf>,
     /// Another Quorate program, such as a release. Compares both programs instead of running groups: the CPU time per
-    /// operation for `channel`, `calls` and `zookeeper`, the p50 of a write for `latency`, the CPU time of
-    /// idle sessions for `sessions`, and the time without writes for `failover`.
+    /// operation for `channel`, `calls` and `zookeeper`, the p50 of a write for `latency`, both with confidence
+    /// intervals for `writes`, the CPU time of idle sessions for `sessions`, and the time without writes for
+    /// `failover`.
     #[arg(long, value_name = "PROGRAM")]
     against: Option<PathBuf>,
     /// The bursts that the group `bursts` runs; with `--against`, on both programs [default: all but `ten-million`].
@@ -242,8 +249,10 @@ fn raise_descriptor_limit() {
 }
 
 fn main() {
-    if std::env::args().nth(1).as_deref() == Some(floor::MODE) {
-        return floor::main();
+    match std::env::args().nth(1).as_deref() {
+        Some(floor::MODE) => return floor::main(),
+        Some(write_floor::MODE) => return write_floor::main(),
+        _ => {}
     }
     let arguments = Arguments::parse();
     let dir = tempfile::Builder::new()
@@ -267,12 +276,16 @@ fn main() {
         }
         if let Some(against) = &arguments.against {
             let apis: Vec<_> = arguments.groups.iter().flat_map(|group| group.apis()).copied().collect();
+            let others = [Group::Latency, Group::Writes, Group::Sessions, Group::Failover];
             assert!(
-                !apis.is_empty() || [Group::Latency, Group::Sessions, Group::Failover].into_iter().any(is_selected),
-                "--against compares only `channel`, `calls`, `zookeeper`, `latency`, `sessions` and `failover`"
+                !apis.is_empty() || others.into_iter().any(is_selected),
+                "--against compares only channel, calls, zookeeper, latency, writes, sessions and failover"
             );
             if is_selected(Group::Latency) {
                 builds::measure_latency(&plan, against, &mut table).await;
+            }
+            if is_selected(Group::Writes) {
+                writes::compare(&plan, against, &mut table).await;
             }
             if is_selected(Group::Sessions) {
                 sessions::compare_cpu(&plan, against, &mut table).await;
@@ -342,6 +355,9 @@ fn main() {
         }
         if is_selected(Group::Ensemble) {
             ensemble::measure(&plan, &mut table).await;
+        }
+        if is_selected(Group::Writes) {
+            writes::measure(&plan, &mut table).await;
         }
         if is_selected(Group::Comparisons) {
             channel_comparison::measure(&plan, &mut table).await;

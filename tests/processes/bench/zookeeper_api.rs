@@ -71,7 +71,7 @@ pub(crate) async fn measure(plan: &Plan, table: &mut Table) -> Vec<Panel> {
 }
 
 /// Returns the address of a server's ZooKeeper API, and the server's process id.
-fn endpoint(server: &Server) -> (SocketAddr, u32) {
+pub(crate) fn endpoint(server: &Server) -> (SocketAddr, u32) {
     (server.address("zookeeper").parse().unwrap(), server.pid())
 }
 
