@@ -78,7 +78,10 @@ struct Log {
 impl Log {
     fn create(dir: &Path) -> Log {
         let mut file = tempfile::tempfile_in(dir).unwrap();
-        file.write_all(&vec![0; LOG_BYTES]).unwrap();
+        // One large write would leave large folios in the page cache, which make each sync dearer.
+        for zeros in vec![0; LOG_BYTES].chunks(READ_BYTES) {
+            file.write_all(zeros).unwrap();
+        }
         file.sync_all().unwrap();
         Log { file, end: 0 }
     }
