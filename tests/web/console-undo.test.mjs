@@ -182,6 +182,14 @@ test("znodes that were created again take access away, unless they are a strange
       await anns.delete("/successors/key");
       return owner;
     },
+    async "/container"() {
+      await anns.delete("/container");
+      for (const znode of [{ acl: owner }, { mode: "container" }]) {
+        await anns.multi([{ op: "create", path: "/container", ...znode }]);
+        await anns.delete("/container");
+      }
+      return owner;
+    },
     async "/stranger"() {
       await anns.send("PUT", "acls/stranger", { acl: [{ scheme: "world", id: "anyone", perms: "cdrwa" }] });
       await bobs.multi([{ op: "create", path: "/stranger/key", acl: readOnly }]);
@@ -200,6 +208,40 @@ test("znodes that were created again take access away, unless they are a strange
     await button(dialog(page), "Undo").click();
     await dialog(page).waitFor({ state: "hidden" });
     assert.deepEqual((await anns.send("GET", `tree${top}/key?with=acl`)).znodes[0].acl, expected, top);
+  }
+});
+
+test("a znode with another ACL than its parent keeps an owner, and no removed user", async (t) => {
+  const { server, ann } = await startShop(t);
+  const client = new Client(server.http, ann);
+  const user = (name, perms) => ({ scheme: "jwt", id: `local/${name}`, perms });
+  const anyone = (perms) => ({ scheme: "world", id: "anyone", perms });
+  const [owner, bobs] = [[user("ann", "cdrwa")], [user("bob", "cdrwa"), user("ann", "r")]];
+  const setAcl = (path, ...entries) => client.send("PUT", `acls${path}`, { acl: [...owner, ...entries] });
+  const protect = (path) => setAcl(path, { scheme: "subtree", id: "protected", perms: "" });
+  const grantForAWhile = async (path) => {
+    await setAcl(path, user("bob", "cdrwa"));
+    await client.delete(path);
+    await client.multi([{ op: "create", path, acl: owner }]);
+  };
+  const cases = [
+    { parent: [...owner, anyone("r")], acl: [anyone("cdrwa")], later: setAcl, expected: owner },
+    { parent: owner, acl: [...owner, user("bob", "r")], later: protect, expected: owner },
+    { parent: owner, acl: bobs, later: grantForAWhile, expected: bobs },
+  ];
+  const page = await openConsole(t, server.http);
+  await signIn(page, ann);
+  for (const [number, { parent, acl, later, expected }] of cases.entries()) {
+    const [top, key] = [`/${number}`, `/${number}/key`];
+    await client.multi([{ op: "create", path: top, acl: parent }]);
+    await client.multi([{ op: "create", path: key, acl }]);
+    await client.delete(key);
+    await later(top);
+    await page.goto(`${server.http}/console/#/tree${key}?tab=history`);
+    await undoAllButtons(transactionWith(page, key).filter({ hasText: "1 deleted" })).click();
+    await button(dialog(page), "Undo").click();
+    await dialog(page).waitFor({ state: "hidden" });
+    assert.deepEqual((await client.send("GET", `tree${key}?with=acl`)).znodes[0].acl, expected, top);
   }
 });
 

@@ -4,11 +4,12 @@
 
 import { ignore } from "../../api/request.js";
 import { getTree } from "../../api/znodes.js";
-import { areSame, beyond, grantsOf, isPrivate, OPEN, protects } from "../../data/acls.js";
+import { areSame, beyond, grantsOf, isPrivate, OPEN, PROTECTED, protects } from "../../data/acls.js";
 import { isWithin, lineageOf, parentOf } from "../../data/paths.js";
 import { readSubtrees } from "./subtrees.js";
 
 /** @import { Entries } from "../../data/acls.js" */
+/** @typedef {"none" | "kept" | "new"} Protection How the protection of a parent has changed. */
 
 /**
  * Returns the earlier znodes with the ACLs that they may come back with, and the paths whose ACLs are narrower.
@@ -23,12 +24,15 @@ export async function withoutLostAccess(top, earlier, present, changes) {
     ({ path }) => path,
   );
   /** The deletions at a znode's path that may have had a stricter ACL. @param {Api.TreeNode} znode */
-  const ofZnode = ({ path, stat }) =>
-    (deletions.get(path) ?? []).filter((last, index) =>
+  const ofZnode = ({ path, stat }) => {
+    const all = deletions.get(path) ?? [];
+    const lasts = [all[0], all.find(({ mode }) => mode === "persistent")];
+    return all.filter((last) =>
       last.stat.czxid === stat.czxid
         ? last.stat.aversion !== stat.aversion
-        : isAfter(last.stat.czxid, stat) && (index === 0 || last.stat.aversion !== 0),
+        : isAfter(last.stat.czxid, stat) && (lasts.includes(last) || last.stat.aversion !== 0),
     );
+  };
   const lastAcls = await aclsBefore(top, earlier.flatMap(ofZnode));
   /** Those deletions with their ACLs, oldest first. @param {Api.TreeNode} znode */
   const endsOf = (znode) =>
@@ -52,24 +56,16 @@ export async function withoutLostAccess(top, earlier, present, changes) {
       if (isOfOwners(end, acl)) acl = withoutNewcomers(withOwnChanges(acl, end.acl), acl) ?? acl;
     }
     const parent = byPath.get(parentOf(path));
-    const isProtected = ["/", ...lineageOf(parentOf(path))].some((above) => protects(after.get(above)));
+    const protectedTop = ["/", ...lineageOf(parentOf(path))].findLast((above) => protects(after.get(above)));
+    const wasTop = protects(byPath.get(protectedTop ?? "/")?.acl ?? [PROTECTED]);
+    const protection = protectionBetween(wasTop, protectedTop !== undefined);
     if (parent?.acl && isAfter(present.get(parent.path)?.czxid, stat)) {
-      let deletedWith = parent.acl;
-      for (const end of endsOf(parent)) {
-        if (!end.isSuccessor) {
-          acl = withParentsChanges(acl, parent.acl, end.acl, protects(end.acl));
-          deletedWith = end.acl;
-        } else if (isOfOwners(end, parent.acl)) {
-          acl = underNewParent(acl, parent.acl, end.acl, false) ?? acl;
-        }
-      }
-      for (const former of [deletedWith, parent.acl]) {
-        const rest = underNewParent(acl, former, after.get(parent.path), isProtected);
-        if (!rest) throw nobodyLeft(path);
-        acl = rest;
-      }
+      const [left, former] = afterDeletedParents(acl, parent.acl, endsOf(parent));
+      const rest = underNewParent(left, former, after.get(parent.path), protection);
+      if (!rest) throw nobodyLeft(path);
+      acl = rest;
     } else {
-      acl = withParentsChanges(acl, parent?.acl, after.get(parentOf(path)), isProtected);
+      acl = withParentsChanges(acl, parent?.acl, after.get(parentOf(path)), protection);
     }
     after.set(path, acl);
     if (!areSame(acl, then)) narrowed.push(path);
@@ -77,6 +73,31 @@ export async function withoutLostAccess(top, earlier, present, changes) {
   });
   return { znodes, narrowed };
 }
+
+/** @param {boolean} wasProtected @param {boolean} isProtected @returns {Protection} */
+function protectionBetween(wasProtected, isProtected) {
+  if (!isProtected) return "none";
+  return wasProtected ? "kept" : "new";
+}
+
+/**
+ * Takes away what the parent had lost at each of its deletions. Also returns the ACL to compare the next parent with:
+ * the last one that the znode has taken over, or else the earlier one.
+ * @param {Entries} acl @param {Entries} former The earlier ACL of the parent.
+ * @param {{ acl: Entries, stat: Api.Stat, isSuccessor: boolean }[]} ends @returns {[Entries, Entries]}
+ */
+function afterDeletedParents(acl, former, ends) {
+  for (const end of ends) {
+    const protection = protectionBetween(protects(former), protects(end.acl));
+    if (!end.isSuccessor) acl = withParentsChanges(acl, former, end.acl, protection);
+    else if (isOfOwners(end, former)) acl = underNewParent(acl, former, end.acl, protection) ?? acl;
+    if (areSame(acl, grantsOf(end.acl))) former = end.acl;
+  }
+  return [acl, former];
+}
+
+/** @param {Entries} acl */
+const isEverybodys = (acl) => acl.some(({ scheme, perms }) => scheme === "world" && perms.includes("a"));
 
 /** Whether a txn is later than a znode's creation. @param {string | undefined} zxid @param {Api.Stat} stat */
 const isAfter = (zxid, stat) => BigInt(zxid ?? 0) > BigInt(stat.czxid);
@@ -117,17 +138,18 @@ async function aclsBefore(top, deletions) {
  */
 function isOfOwners({ acl, stat }, earlier) {
   // Everybody owns an open znode, so it takes more than a private successor to close it.
-  const isEverybodys = earlier.some(({ scheme, perms }) => scheme === "world" && perms.includes("a"));
-  return sharesAnOwner(earlier, acl) && (stat.aversion !== 0 || protects(acl) || !isEverybodys);
+  return sharesAnOwner(earlier, acl) && (stat.aversion !== 0 || protects(acl) || !isEverybodys(earlier));
 }
 
 /**
  * As `withParentsChanges`, for a parent that was created again. Returns `null` if nobody keeps access.
- * @param {Entries} acl @param {Entries} before @param {Entries | undefined} after @param {boolean} isProtected
+ * @param {Entries} acl @param {Entries} before @param {Entries | undefined} after @param {Protection} protection
  */
-function underNewParent(acl, before, after, isProtected) {
-  if (!after || (!isProtected && !sharesAnOwner(before, after))) return acl;
-  return withoutNewcomers(withParentsChanges(acl, before, after, isProtected), acl);
+function underNewParent(acl, before, after, protection) {
+  // Everybody owns an open parent, so only the znode's own ACL tells a stranger from an owner.
+  const owners = isEverybodys(before) ? acl : before;
+  if (!after || (protection === "none" && !sharesAnOwner(owners, after))) return acl;
+  return withoutNewcomers(withParentsChanges(acl, before, after, protection), acl);
 }
 
 /**
@@ -155,15 +177,22 @@ function withOwnChanges(then, last) {
 /**
  * Outside of a protected subtree, the losses of the public count only if it may no longer read the parent.
  * @param {Entries} acl @param {Entries | undefined} before @param {Entries | undefined} after
- * @param {boolean} isProtected
+ * @param {Protection} protection
  */
-function withParentsChanges(acl, before, after, isProtected) {
+function withParentsChanges(acl, before, after, protection) {
   if (!before || !after) return acl;
-  const isClosed = isProtected || (!isPrivate(before) && isPrivate(after));
+  const hasClosed = !isPrivate(before) && isPrivate(after);
+  const isClosed = hasClosed || protection !== "none";
   const lost = beyond(before, after).filter(({ scheme }) => isClosed || scheme !== "world");
+  // Whoever may no longer read the znode must not be able to take it over.
+  if (hasClosed) lost.push(...beyond(OPEN, after));
+  // A protection replaces the ACLs that its owners may change.
+  if (protection === "new" && !protects(acl) && sharesAnOwner(acl, after)) lost.push(...beyond(acl, after));
   const rest = without(acl, lost);
   const hasFollowedParent = isClosed && areSame(acl, grantsOf(before));
-  return !areSame(rest, acl) && (hasFollowedParent || grantsOf(rest).length === 0) ? grantsOf(after) : rest;
+  const wasEverybodys = isEverybodys(acl) && !isEverybodys(rest);
+  const followsParent = hasFollowedParent || wasEverybodys || grantsOf(rest).length === 0;
+  return followsParent && !areSame(rest, acl) ? grantsOf(after) : rest;
 }
 
 /**

@@ -166,6 +166,8 @@ fn lost_access_stays_lost_if_parents_were_deleted_or_znodes_were_created_again()
         (shared, format!("create TOP/key; setAcl TOP/key {own}; delete TOP/key; create TOP/key; delete TOP/key")),
         ("world:anyone:cdrwa", "protect TOP; delete TOP; create TOP".to_owned()),
         ("world:anyone:cdrwa", format!("protect TOP {shared}; delete TOP; protect TOP")),
+        ("world:anyone:cdrwa", format!("protect TOP {shared}; delete TOP; protect TOP; delete TOP; create -c TOP")),
+        (shared, format!("delete TOP; create TOP x {own}; delete TOP; create -c TOP; delete TOP")),
     ];
     for (number, (acl, later)) in cases.iter().enumerate() {
         let top = format!("/{number}");
@@ -184,6 +186,77 @@ fn lost_access_stays_lost_if_parents_were_deleted_or_znodes_were_created_again()
     bob.all_ok(&["create /secret x jwt:local/bob:cdrwa,jwt:local/ann:cdrwa,jwt:local/eve:r", "delete /secret"]);
     ann.ok(&format!("undo /secret --before {deletion} --yes"));
     assert!(!ann.ok("getAcl /secret").contains("eve"));
+}
+
+#[test]
+fn znode_with_another_acl_than_its_parent_keeps_an_owner_and_no_removed_user() {
+    let Shop { ann, .. } = &Shop::start();
+    let (own, open, bobs) = ("jwt:local/ann:cdrwa", "world:anyone:cdrwa", "jwt:local/bob:cdrwa,jwt:local/ann:r");
+    let (public, shared) = ("jwt:local/ann:cdrwa,world:anyone:r", "jwt:local/ann:cdrwa,jwt:local/bob:r");
+    let everybodys = "jwt:local/ann:cdrwa,world:anyone:cdrwa";
+    // The ACLs of the parent and of the znode, the commands after its deletion, and the ACL that it comes back with.
+    let cases = [
+        (public, open, "protect TOP".to_owned(), own),
+        (public, open, "delete TOP/dir; protect TOP/dir".to_owned(), own),
+        (public, open, format!("setAcl TOP/dir {own}"), own),
+        (own, shared, "protect TOP/dir".to_owned(), own),
+        (own, shared, "protect TOP".to_owned(), own),
+        (own, bobs, "protect TOP".to_owned(), bobs),
+        (own, bobs, format!("setAcl TOP/dir {own},jwt:local/bob:cdrwa; delete TOP/dir; create TOP/dir x {own}"), bobs),
+        (own, own, format!("setAcl TOP/dir {open}; delete TOP/dir; create TOP/dir x world:anyone:cr,{bobs}"), own),
+        (everybodys, own, format!("delete TOP/dir; create TOP/dir x {bobs},world:anyone:c"), own),
+    ];
+    for (number, (parent, acl, later, expected)) in cases.into_iter().enumerate() {
+        let (top, key) = (format!("/{number}"), format!("/{number}/dir/key"));
+        ann.all_ok(&[&format!("create {top} x {parent}"), &format!("create {top}/dir x {parent}")]);
+        ann.all_ok(&[&format!("create {key} good {acl}"), &format!("delete {key}")]);
+        let deletion = ann.last_zxid();
+        ann.all_ok(&Vec::from_iter(later.replace("TOP", &top).split("; ")));
+        ann.ok(&format!("undo {key} --before {deletion} --yes"));
+        assert_eq!(Vec::from_iter(ann.ok(&format!("getAcl {key}")).lines()).join(","), expected, "{later}");
+    }
+}
+
+#[test]
+fn older_acl_of_a_parent_takes_no_znode_from_its_owner() {
+    let Shop { ann, bob, operator, .. } = &Shop::start();
+    let (own, both) = ("jwt:local/ann:cdrwa", "jwt:local/ann:cdrwa,jwt:local/bob:cdrwa");
+    let cases = [("set TOP bad", format!("setAcl TOP {both}")), ("delete TOP", format!("create TOP new {both}"))];
+    for (number, (mistake, grant)) in cases.into_iter().enumerate() {
+        let (top, key) = (format!("/tenants/shop/{number}"), format!("/{number}/key"));
+        ann.ok(&format!("create /{number} good {own}"));
+        let start = ann.last_zxid();
+        operator.all_ok(&[&mistake.replace("TOP", &top), &grant.replace("TOP", &top)]);
+        bob.ok(&format!("create {key} secret jwt:local/bob:cdrwa"));
+        operator.ok(&format!("deleteall {top} --yes"));
+        let deletion = ann.last_zxid();
+        for path in [top.clone(), format!("{top}/key")] {
+            let undo = format!("undo {path} --at {start} --author jwt:local/olga --yes");
+            check(operator.run(&undo), 4, "undo their last deletion first");
+        }
+        operator.ok(&format!("undo {top}/key --only {deletion} --yes"));
+        assert_eq!(values(bob, [&key]), ["secret"]);
+        check(ann.run(&format!("get {key}")), 5, "");
+    }
+}
+
+#[test]
+fn work_of_others_between_two_deletions_stays() {
+    let Shop { ann, bob, .. } = &Shop::start();
+    ann.all_ok(&["create /app anns", "delete /app"]);
+    let first = ann.last_zxid();
+    bob.ok("create /app bobs");
+    let creation = ann.last_zxid();
+    ann.all_ok(&["create /app/key", "deleteall /app --yes"]);
+    check(ann.run(&format!("undo /app/key --only {first},{} --yes", ann.last_zxid())), 4, &format!("zxid={creation}"));
+
+    ann.all_ok(&["create /app", "create -c /app/dir anns", "create /app/dir/a", "create /app/dir/b"]);
+    ann.ok("delete /app/dir/a");
+    let first = ann.last_zxid();
+    bob.ok("set /app/dir bobs");
+    ann.ok("deleteall /app/dir --yes");
+    check(ann.run(&format!("undo /app --only {first},{} --yes", ann.last_zxid())), 0, "3 created");
+    assert_eq!(values(ann, ["/app/dir"]), ["bobs"]);
 }
 
 #[test]

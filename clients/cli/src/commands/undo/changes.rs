@@ -42,12 +42,16 @@ pub(super) struct PathChanges {
     pub(super) first: Option<PastChange>,
     /// A txn after that change which is not chosen.
     pub(super) overwritten_by: Option<OtherTxn>,
-    /// The first chosen txn that has deleted a znode there.
-    pub(super) chosen_deletion: Option<u64>,
+    /// The first deletion by a chosen txn.
+    pub(super) chosen_deletion: Option<PastChange>,
+    /// A txn after that deletion which is not chosen.
+    after_deletion: Option<OtherTxn>,
     /// The first txn so far that is not chosen.
-    pub(super) other: Option<OtherTxn>,
-    /// The deletions, newest first, but only the last one and those of znodes whose ACLs were changed.
+    other: Option<OtherTxn>,
+    /// The deletions, newest first, but only the last one, the last one of a persistent znode, and those of znodes
+    /// whose ACLs were changed.
     deletions: Vec<PastChange>,
+    has_persistent_deletion: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -165,8 +169,13 @@ impl PathChanges {
     pub(super) fn first_to_undo(&self) -> Option<u64> {
         match self.first {
             Some(first) if first.kind != EventKind::Created && self.overwritten_by.is_none() => Some(first.zxid),
-            _ => self.chosen_deletion,
+            _ => self.chosen_deletion.map(|deletion| deletion.zxid),
         }
+    }
+
+    /// For a missing parent: the txn that is not chosen, but would be taken back if the parent came back.
+    pub(super) fn conflict_as_parent(&self) -> Option<&OtherTxn> {
+        self.chosen_deletion.map_or(&self.other, |_| &self.after_deletion).as_ref()
     }
 
     /// Takes the changes newest first. Returns whether this one is chosen.
@@ -175,11 +184,13 @@ impl PathChanges {
         let change = PastChange { zxid: event.zxid, kind: event.kind, stat: event.stat };
         self.last_zxid = self.last_zxid.max(event.zxid);
         let is_deletion = event.kind == EventKind::Deleted && !event.stat.is_ephemeral();
-        if is_deletion && (self.deletions.is_empty() || event.stat.aversion != 0) {
+        let is_undoable = is_undoable(page, at, present, selection);
+        let is_last = self.deletions.is_empty() || is_undoable && !self.has_persistent_deletion;
+        if is_deletion && (is_last || event.stat.aversion != 0) {
             self.deletions.push(change);
+            self.has_persistent_deletion |= is_undoable;
         }
         let author = page.authors.get(at).and_then(Option::as_ref);
-        let is_undoable = is_undoable(page, at, present, selection);
         // Libraries create empty containers as parents, but a value in one is somebody's work.
         let has_written =
             event.kind != EventKind::Deleted && event.stat.data_length > 0 && event.data != event.previous_data;
@@ -191,7 +202,8 @@ impl PathChanges {
             return false;
         }
         if is_deletion {
-            self.chosen_deletion = Some(event.zxid);
+            self.chosen_deletion = Some(change);
+            self.after_deletion.clone_from(&self.other);
         }
         if is_undoable {
             self.first = Some(change);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_client::{EventKind, TreeNode};
 
-use super::changes::{Changes, OtherTxn};
+use super::changes::{Changes, OtherTxn, PathChanges};
 use crate::commands::apply::present::Present;
 use crate::commands::history::txn_fields;
 use crate::exit::Failure;
@@ -41,8 +41,7 @@ pub(super) fn check(
             conflicts.insert(path, at_path.overwritten_by.as_ref());
         }
         for parent in lineage_of(path).skip(1).take_while(|parent| present.stat(parent).is_none()) {
-            let Some(at_parent) = changes.at(parent) else { continue };
-            if let (None, Some(other)) = (at_parent.chosen_deletion, &at_parent.other) {
+            if let Some(other) = changes.at(parent).and_then(PathChanges::conflict_as_parent) {
                 conflicts.entry(parent).or_insert(Some(other));
             }
         }

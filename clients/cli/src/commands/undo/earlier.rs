@@ -7,7 +7,7 @@ use quorate_client::{Acl, Client, CreateMode, Error, EventKind, PointInTime, Rea
 
 use super::changes::{Changes, PathChanges};
 use super::last_acls::LastAcls;
-use super::past_znodes::PastZnodes;
+use super::past_znodes::{Parent, PastZnodes};
 use super::selection::Selection;
 use super::{conflicts, lost_access};
 use crate::acl_rewrite::print_list;
@@ -87,7 +87,10 @@ impl Earlier {
         let zxid = changes.first_chosen(top, selection)? - 1;
         let firsts = changes.paths.iter().filter_map(|(path, at_path)| Some((path.as_str(), at_path.first?)));
         let existing: BTreeMap<&str, _> = firsts.filter(|(_, first)| first.kind != EventKind::Created).collect();
-        let past = PastZnodes::before(client, top, existing.clone()).await?;
+        // A container is no part of an undo, but comes back as a parent, with the value that it was deleted with.
+        let deleted = |path| Some((path, changes.paths.get(path)?.chosen_deletion?));
+        let parents = lineages_of(existing.keys().copied()).into_iter().filter_map(deleted);
+        let past = PastZnodes::before(client, top, parents.chain(existing.clone()).collect()).await?;
         let found = &past.znodes;
         conflicts::check(&changes, top, found, present)?;
 
@@ -120,13 +123,13 @@ impl Earlier {
             last_acls => last_acls?,
         };
         self.knows_lost_access = self.changes.is_complete && last_acls.is_complete;
-        self.narrowed = lost_access::take_away(&mut znodes, &past.parent_acls, &last_acls, present)?;
 
         let highest = znodes.first().map_or(top, |znode| &znode.path);
         // These znodes return to their own place, so in doubt it does no harm to spell out the open ACL.
         let may_protect = |acl: &Option<Acl>| acl.as_ref().is_none_or(Acl::is_for_subtree);
         let was_protected = state.acls_above(client, highest).await?.iter().any(may_protect)
             || past.znodes.values().any(|znode| may_protect(&znode.acl));
+        self.narrowed = lost_access::take_away(&mut znodes, &past.parents, was_protected, &last_acls, present)?;
         let mut open_acls = OpenAcls::new(was_protected);
         for znode in &mut znodes {
             open_acls.omit_default(znode);
@@ -136,8 +139,8 @@ impl Earlier {
         Ok(self)
     }
 
-    /// Returns the ancestors that were deleted with the `top`, the highest first. Adds the ACLs of their parents and of
-    /// the top's parent to `past`.
+    /// Returns the ancestors that were deleted with the `top`, the highest first. Adds their parents and the top's
+    /// parent to `past`.
     async fn read_above(
         &self,
         top: &TreeNode,
@@ -161,14 +164,13 @@ impl Earlier {
 
         for (index, (znode, zxid)) in lineage.iter().enumerate() {
             let parent = parent_of(&znode.path).unwrap_or("/");
-            let is_unchanged =
-                present.stat(parent).is_some_and(|now| now.aversion == 0 && now.czxid < znode.stat.czxid);
-            let acl = match lineage[..index].last() {
-                Some((parent, parents_zxid)) if parents_zxid == zxid => parent.acl.clone(),
-                _ if is_unchanged => None,
-                _ => state_at(*zxid).znode(client, parent).await?.and_then(|parent| parent.acl),
+            let unchanged = present.stat(parent).filter(|now| now.aversion == 0 && now.czxid < znode.stat.czxid);
+            let then = match (lineage[..index].last(), unchanged) {
+                (Some((parent, parents_zxid)), _) if parents_zxid == zxid => Parent::of(parent),
+                (_, Some(stat)) => present.acl(parent).map(|acl| Parent { stat: *stat, acl: acl.clone() }),
+                _ => state_at(*zxid).znode(client, parent).await?.as_ref().and_then(Parent::of),
             };
-            past.parent_acls.extend(acl.map(|acl| (znode.path.clone(), acl)));
+            past.parents.extend(then.map(|parent| (znode.path.clone(), parent)));
         }
         lineage.pop();
         Ok(lineage.into_iter().map(|(ancestor, _)| ancestor).collect())

@@ -13,22 +13,55 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_client::{Acl, AclEntry, Perms, Stat, TreeNode};
 
 use super::last_acls::LastAcls;
+use super::past_znodes::Parent;
 use crate::acl_entries::{beyond, for_descendants, is_stricter, names};
 use crate::commands::apply::present::Present;
 use crate::exit::Failure;
 use crate::exposure::{grants_all, lineage_of, parent_of};
 use crate::text::escape_line;
 
+/// How the protection of a parent has changed since the earlier state.
+#[derive(Clone, Copy, PartialEq)]
+enum Protection {
+    None,
+    Kept,
+    New,
+}
+
+impl Protection {
+    /// The nearest top above `path` decides.
+    fn above<'a>(
+        path: &str,
+        parents: &BTreeMap<String, Parent>,
+        was_protected: bool,
+        acl_after: impl Fn(&str) -> Option<&'a Acl>,
+    ) -> Protection {
+        let is_below_top = |path: &&str| parent_of(path).and_then(&acl_after).is_some_and(Acl::is_for_subtree);
+        let Some(below_top) = lineage_of(path).find(is_below_top) else { return Protection::None };
+        Protection::between(parents.get(below_top).map_or(was_protected, |top| top.acl.is_for_subtree()), true)
+    }
+
+    fn between(was_protected: bool, is_protected: bool) -> Protection {
+        match (was_protected, is_protected) {
+            (_, false) => Protection::None,
+            (true, true) => Protection::Kept,
+            (false, true) => Protection::New,
+        }
+    }
+}
+
 /// Narrows the ACLs of the earlier `znodes` that were deleted since. Returns the paths whose ACLs it has changed. The
-/// znodes are in an order with parents first, and `parent_acls` has the ACL that the parent of each had then.
+/// znodes are in an order with parents first, `parents` has the parent of each as it was then, and `was_protected`
+/// tells whether an ancestor further up may have been the top of a protected subtree.
 pub(super) fn take_away(
     znodes: &mut [TreeNode],
-    parent_acls: &BTreeMap<String, Acl>,
+    parents: &BTreeMap<String, Parent>,
+    was_protected: bool,
     last: &LastAcls,
     present: &Present,
 ) -> Result<BTreeSet<String>, Failure> {
-    // The ACLs of the znodes that come back.
-    let mut coming: BTreeMap<String, Acl> = BTreeMap::new();
+    // The znodes that come back.
+    let mut coming: BTreeMap<String, Parent> = BTreeMap::new();
     let mut narrowed = BTreeSet::new();
     for znode in znodes {
         let Some(then) = znode.acl.clone() else { continue };
@@ -36,23 +69,22 @@ pub(super) fn take_away(
         let mut acl = own.map_or_else(|| then.clone(), |(_, own)| with_own_changes(&then, own));
         if !present.znodes.contains_key(&znode.path) {
             acl = after_successors(acl, znode, last);
-            if let Some(before) = parent_acls.get(&znode.path) {
-                let acl_after = |path: &str| coming.get(path).or_else(|| present.acl(path));
-                let parent = parent_of(&znode.path).unwrap_or("/");
-                let is_protected = lineage_of(parent).filter_map(acl_after).any(Acl::is_for_subtree);
-                let is_new_parent = present.stat(parent).is_some_and(|now| now.czxid > znode.stat.czxid);
-                acl = match acl_after(parent) {
-                    Some(after) if is_new_parent => {
-                        let (acl, deleted_with) = after_deleted_parents(acl, znode, before, last);
-                        let narrow = |acl, former| under_new_parent(acl, former, after, is_protected);
-                        let rest = [deleted_with, before].into_iter().try_fold(acl, narrow);
-                        rest.ok_or_else(|| nobody_left(znode, parent))?
-                    }
-                    Some(after) => with_parents_changes(acl, before, after, is_protected),
-                    None => acl,
+            let parent = parent_of(&znode.path).unwrap_or("/");
+            let acl_after = |path: &str| coming.get(path).map(|it| &it.acl).or_else(|| present.acl(path));
+            if let (Some(before), Some(after)) = (parents.get(&znode.path), acl_after(parent)) {
+                if coming.get(parent).is_some_and(|it| it.is_older_than(before)) && is_stricter(after, &before.acl) {
+                    return Err(parent_is_older(znode, parent));
+                }
+                let protection = Protection::above(&znode.path, parents, was_protected, acl_after);
+                let stat = coming.get(parent).map(|it| &it.stat).or_else(|| present.stat(parent));
+                acl = if stat.is_some_and(|stat| stat.czxid != before.stat.czxid) {
+                    let (acl, former) = after_deleted_parents(acl, znode, &before.acl, last);
+                    under_new_parent(acl, former, after, protection).ok_or_else(|| nobody_left(znode, parent))?
+                } else {
+                    with_parents_changes(acl, &before.acl, after, protection)
                 };
             }
-            coming.insert(znode.path.clone(), acl.clone());
+            coming.insert(znode.path.clone(), Parent { stat: znode.stat, acl: acl.clone() });
             if acl != then {
                 narrowed.insert(znode.path.clone());
             }
@@ -72,20 +104,27 @@ fn after_successors(mut acl: Acl, znode: &TreeNode, last: &LastAcls) -> Acl {
     acl
 }
 
-/// Takes away what the parent had lost at each of its deletions. `before` is its earlier ACL. Also returns the ACL with
-/// which the earlier parent was deleted.
-fn after_deleted_parents<'a>(mut acl: Acl, znode: &TreeNode, before: &'a Acl, last: &'a LastAcls) -> (Acl, &'a Acl) {
+/// Takes away what the parent had lost at each of its deletions. `former` is its earlier ACL. Also returns the ACL to
+/// compare the next parent with: the last one that the znode has taken over, or else the earlier one.
+fn after_deleted_parents<'a>(
+    mut acl: Acl,
+    znode: &TreeNode,
+    mut former: &'a Acl,
+    last: &'a LastAcls,
+) -> (Acl, &'a Acl) {
     let parent = parent_of(&znode.path).unwrap_or("/");
-    let mut deleted_with = before;
     for (deletion, after) in last.at(parent).filter(|(deletion, _)| deletion.zxid > znode.stat.czxid) {
+        let protection = Protection::between(former.is_for_subtree(), after.is_for_subtree());
         if deletion.stat.czxid <= znode.stat.czxid {
-            acl = with_parents_changes(acl, before, after, after.is_for_subtree());
-            deleted_with = after;
-        } else if is_of_owners(after, &deletion.stat, before) {
-            acl = under_new_parent(acl.clone(), before, after, false).unwrap_or(acl);
+            acl = with_parents_changes(acl, former, after, protection);
+        } else if is_of_owners(after, &deletion.stat, former) {
+            acl = under_new_parent(acl.clone(), former, after, protection).unwrap_or(acl);
+        }
+        if acl == for_descendants(after) {
+            former = after;
         }
     }
-    (acl, deleted_with)
+    (acl, former)
 }
 
 /// Whether a znode that was created again, and deleted with this ACL and stat, speaks for the earlier owners.
@@ -96,11 +135,23 @@ fn is_of_owners(successor: &Acl, stat: &Stat, earlier: &Acl) -> bool {
 }
 
 /// As [`with_parents_changes`], for a parent that was created again. Returns `None` if nobody keeps access.
-fn under_new_parent(acl: Acl, before: &Acl, after: &Acl, is_protected: bool) -> Option<Acl> {
-    if !is_protected && !shares_an_owner(before, after) {
+fn under_new_parent(acl: Acl, before: &Acl, after: &Acl, protection: Protection) -> Option<Acl> {
+    // Everybody owns an open parent, so only the znode's own ACL tells a stranger from an owner.
+    let owners = if grants_all(before, Perms::ADMIN) { &acl } else { before };
+    if protection == Protection::None && !shares_an_owner(owners, after) {
         return Some(acl);
     }
-    without_newcomers(&with_parents_changes(acl.clone(), before, after, is_protected), &acl)
+    without_newcomers(&with_parents_changes(acl.clone(), before, after, protection), &acl)
+}
+
+/// What an older ACL lacks, nobody has lost. But it does not tell what they have lost later, either.
+fn parent_is_older(znode: &TreeNode, parent: &str) -> Failure {
+    Failure::Conflict(format!(
+        "nothing was changed: {} would come back with an older ACL than it had when {} was there; undo their last \
+         deletion first, with --only",
+        escape_line(parent),
+        escape_line(&znode.path)
+    ))
 }
 
 fn nobody_left(znode: &TreeNode, parent: &str) -> Failure {
@@ -124,12 +175,22 @@ fn with_own_changes(then: &Acl, last: &Acl) -> Acl {
 
 /// `before` and `after` are the ACLs of the parent. Outside of a protected subtree, the public often loses only the
 /// right to change a parent, so its losses count only if it may no longer read.
-fn with_parents_changes(acl: Acl, before: &Acl, after: &Acl, is_protected: bool) -> Acl {
-    let is_closed = is_protected || grants_all(before, Perms::READ) && !grants_all(after, Perms::READ);
-    let lost = Vec::from_iter(beyond(before, after).filter(|entry| is_closed || entry.scheme != "world"));
+fn with_parents_changes(acl: Acl, before: &Acl, after: &Acl, protection: Protection) -> Acl {
+    let has_closed = grants_all(before, Perms::READ) && !grants_all(after, Perms::READ);
+    let is_closed = has_closed || protection != Protection::None;
+    let mut lost = Vec::from_iter(beyond(before, after).filter(|entry| is_closed || entry.scheme != "world"));
+    if has_closed {
+        // Whoever may no longer read the znode must not be able to take it over.
+        lost.extend(beyond(&Acl::open(), after));
+    }
+    if protection == Protection::New && !acl.is_for_subtree() && shares_an_owner(&acl, after) {
+        // A protection replaces the ACLs that its owners may change.
+        lost.extend(beyond(&acl, after));
+    }
     let rest = without(&acl, &lost);
     let has_followed_parent = is_closed && acl == for_descendants(before);
-    if rest != acl && (has_followed_parent || for_descendants(&rest).0.is_empty()) {
+    let was_everybodys = grants_all(&acl, Perms::ADMIN) && !grants_all(&rest, Perms::ADMIN);
+    if rest != acl && (has_followed_parent || was_everybodys || for_descendants(&rest).0.is_empty()) {
         for_descendants(after)
     } else {
         rest

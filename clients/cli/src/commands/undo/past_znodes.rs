@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use futures_util::TryStreamExt as _;
-use quorate_client::{Acl, Client, Error, EventKind, PointInTime, Reason, TreeNode};
+use quorate_client::{Acl, Client, Error, EventKind, PointInTime, Reason, Stat, TreeNode};
 
 use super::changes::PastChange;
 use crate::exposure::{lineage_of, lineages_of, parent_of};
@@ -15,22 +15,35 @@ use crate::state::State;
 #[derive(Default)]
 pub(super) struct PastZnodes {
     pub(super) znodes: BTreeMap<String, TreeNode>,
-    /// For each of them below the top, the ACL that its parent had in the same state.
-    pub(super) parent_acls: BTreeMap<String, Acl>,
+    /// For each of them below the top, its parent in the same state.
+    pub(super) parents: BTreeMap<String, Parent>,
     /// The state from which the top is.
     pub(super) top_zxid: u64,
+}
+
+/// What the ACLs of a znode's children depend on.
+pub(super) struct Parent {
+    pub(super) stat: Stat,
+    pub(super) acl: Acl,
+}
+
+impl Parent {
+    pub(super) fn of(znode: &TreeNode) -> Option<Parent> {
+        Some(Parent { stat: znode.stat, acl: znode.acl.clone()? })
+    }
+
+    /// Whether this is an earlier znode at the same path, or the same one with an earlier ACL.
+    pub(super) fn is_older_than(&self, other: &Parent) -> bool {
+        (self.stat.czxid, self.stat.aversion) < (other.stat.czxid, other.stat.aversion)
+    }
 }
 
 impl PastZnodes {
     /// Takes the znodes of the state at `zxid`.
     pub(super) fn of(zxid: u64, subtree: &[TreeNode]) -> PastZnodes {
-        let acls = BTreeMap::from_iter(subtree.iter().map(|znode| (znode.path.as_str(), &znode.acl)));
-        let parent_acl = |znode: &TreeNode| Some((znode.path.clone(), (*acls.get(parent_of(&znode.path)?)?).clone()?));
-        PastZnodes {
-            znodes: BTreeMap::new(),
-            parent_acls: subtree.iter().filter_map(parent_acl).collect(),
-            top_zxid: zxid,
-        }
+        let by_path = BTreeMap::from_iter(subtree.iter().map(|znode| (znode.path.as_str(), znode)));
+        let parent = |znode: &TreeNode| Some((znode.path.clone(), Parent::of(by_path.get(parent_of(&znode.path)?)?)?));
+        PastZnodes { znodes: BTreeMap::new(), parents: subtree.iter().filter_map(parent).collect(), top_zxid: zxid }
     }
 
     /// Reads the znodes before these changes, each with its ancestors in the subtree. A znode is missing if the caller
@@ -74,7 +87,7 @@ impl PastZnodes {
     fn insert(&mut self, znode: &TreeNode, state: &BTreeMap<String, TreeNode>, zxid: u64) {
         self.znodes.insert(znode.path.clone(), znode.clone());
         match parent_of(&znode.path).and_then(|parent| state.get(parent)) {
-            Some(parent) => self.parent_acls.extend(parent.acl.clone().map(|acl| (znode.path.clone(), acl))),
+            Some(parent) => self.parents.extend(Parent::of(parent).map(|parent| (znode.path.clone(), parent))),
             None => self.top_zxid = zxid,
         }
     }
