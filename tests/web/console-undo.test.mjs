@@ -218,7 +218,6 @@ test("a znode with another ACL than its parent keeps an owner, and no removed us
   const anyone = (perms) => ({ scheme: "world", id: "anyone", perms });
   const [owner, bobs] = [[user("ann", "cdrwa")], [user("bob", "cdrwa"), user("ann", "r")]];
   const setAcl = (path, ...entries) => client.send("PUT", `acls${path}`, { acl: [...owner, ...entries] });
-  const protect = (path) => setAcl(path, { scheme: "subtree", id: "protected", perms: "" });
   const grantForAWhile = async (path) => {
     await setAcl(path, user("bob", "cdrwa"));
     await client.delete(path);
@@ -226,7 +225,8 @@ test("a znode with another ACL than its parent keeps an owner, and no removed us
   };
   const cases = [
     { parent: [...owner, anyone("r")], acl: [anyone("cdrwa")], later: setAcl, expected: owner },
-    { parent: owner, acl: [...owner, user("bob", "r")], later: protect, expected: owner },
+    { parent: [anyone("cdrwa")], acl: [...bobs, anyone("cdrwa")], later: setAcl, expected: bobs },
+    { parent: [anyone("cdrwa")], acl: [...owner, user("bob", "r")], later: grantForAWhile, expected: owner },
     { parent: owner, acl: bobs, later: grantForAWhile, expected: bobs },
   ];
   const page = await openConsole(t, server.http);

@@ -4,12 +4,11 @@
 
 import { ignore } from "../../api/request.js";
 import { getTree } from "../../api/znodes.js";
-import { areSame, beyond, grantsOf, isPrivate, OPEN, PROTECTED, protects } from "../../data/acls.js";
+import { areSame, beyond, grantsOf, isPrivate, OPEN, protects } from "../../data/acls.js";
 import { isWithin, lineageOf, parentOf } from "../../data/paths.js";
 import { readSubtrees } from "./subtrees.js";
 
 /** @import { Entries } from "../../data/acls.js" */
-/** @typedef {"none" | "kept" | "new"} Protection How the protection of a parent has changed. */
 
 /**
  * Returns the earlier znodes with the ACLs that they may come back with, and the paths whose ACLs are narrower.
@@ -56,16 +55,14 @@ export async function withoutLostAccess(top, earlier, present, changes) {
       if (isOfOwners(end, acl)) acl = withoutNewcomers(withOwnChanges(acl, end.acl), acl) ?? acl;
     }
     const parent = byPath.get(parentOf(path));
-    const protectedTop = ["/", ...lineageOf(parentOf(path))].findLast((above) => protects(after.get(above)));
-    const wasTop = protects(byPath.get(protectedTop ?? "/")?.acl ?? [PROTECTED]);
-    const protection = protectionBetween(wasTop, protectedTop !== undefined);
+    const isProtected = ["/", ...lineageOf(parentOf(path))].some((above) => protects(after.get(above)));
     if (parent?.acl && isAfter(present.get(parent.path)?.czxid, stat)) {
       const [left, former] = afterDeletedParents(acl, parent.acl, endsOf(parent));
-      const rest = underNewParent(left, former, after.get(parent.path), protection);
+      const rest = underNewParent(left, former, after.get(parent.path), isProtected);
       if (!rest) throw nobodyLeft(path);
       acl = rest;
     } else {
-      acl = withParentsChanges(acl, parent?.acl, after.get(parentOf(path)), protection);
+      acl = withParentsChanges(acl, parent?.acl, after.get(parentOf(path)), isProtected);
     }
     after.set(path, acl);
     if (!areSame(acl, then)) narrowed.push(path);
@@ -74,27 +71,25 @@ export async function withoutLostAccess(top, earlier, present, changes) {
   return { znodes, narrowed };
 }
 
-/** @param {boolean} wasProtected @param {boolean} isProtected @returns {Protection} */
-function protectionBetween(wasProtected, isProtected) {
-  if (!isProtected) return "none";
-  return wasProtected ? "kept" : "new";
-}
-
 /**
  * Takes away what the parent had lost at each of its deletions. Also returns the ACL to compare the next parent with:
- * the last one that the znode has taken over, or else the earlier one.
+ * the last one that has taken access away. So a grant for a while is no loss.
  * @param {Entries} acl @param {Entries} former The earlier ACL of the parent.
  * @param {{ acl: Entries, stat: Api.Stat, isSuccessor: boolean }[]} ends @returns {[Entries, Entries]}
  */
 function afterDeletedParents(acl, former, ends) {
   for (const end of ends) {
-    const protection = protectionBetween(protects(former), protects(end.acl));
-    if (!end.isSuccessor) acl = withParentsChanges(acl, former, end.acl, protection);
-    else if (isOfOwners(end, former)) acl = underNewParent(acl, former, end.acl, protection) ?? acl;
-    if (areSame(acl, grantsOf(end.acl))) former = end.acl;
+    if (end.isSuccessor && !isOfOwners(end, former)) continue;
+    const rest = end.isSuccessor
+      ? underNewParent(acl, former, end.acl, false)
+      : withParentsChanges(acl, former, end.acl, protects(end.acl));
+    if (rest && (!areSame(rest, acl) || hasClosed(former, end.acl))) [acl, former] = [rest, end.acl];
   }
   return [acl, former];
 }
+
+/** @param {Entries} before @param {Entries} after */
+const hasClosed = (before, after) => !isPrivate(before) && isPrivate(after);
 
 /** @param {Entries} acl */
 const isEverybodys = (acl) => acl.some(({ scheme, perms }) => scheme === "world" && perms.includes("a"));
@@ -143,13 +138,13 @@ function isOfOwners({ acl, stat }, earlier) {
 
 /**
  * As `withParentsChanges`, for a parent that was created again. Returns `null` if nobody keeps access.
- * @param {Entries} acl @param {Entries} before @param {Entries | undefined} after @param {Protection} protection
+ * @param {Entries} acl @param {Entries} before @param {Entries | undefined} after @param {boolean} isProtected
  */
-function underNewParent(acl, before, after, protection) {
+function underNewParent(acl, before, after, isProtected) {
   // Everybody owns an open parent, so only the znode's own ACL tells a stranger from an owner.
   const owners = isEverybodys(before) ? acl : before;
-  if (!after || (protection === "none" && !sharesAnOwner(owners, after))) return acl;
-  return withoutNewcomers(withParentsChanges(acl, before, after, protection), acl);
+  if (!after || (!isProtected && !sharesAnOwner(owners, after))) return acl;
+  return withoutNewcomers(withParentsChanges(acl, before, after, isProtected), acl);
 }
 
 /**
@@ -177,22 +172,20 @@ function withOwnChanges(then, last) {
 /**
  * Outside of a protected subtree, the losses of the public count only if it may no longer read the parent.
  * @param {Entries} acl @param {Entries | undefined} before @param {Entries | undefined} after
- * @param {Protection} protection
+ * @param {boolean} isProtected
  */
-function withParentsChanges(acl, before, after, protection) {
+function withParentsChanges(acl, before, after, isProtected) {
   if (!before || !after) return acl;
-  const hasClosed = !isPrivate(before) && isPrivate(after);
-  const isClosed = hasClosed || protection !== "none";
+  const closes = hasClosed(before, after) && !isPrivate(acl);
+  const isClosed = isProtected || closes;
   const lost = beyond(before, after).filter(({ scheme }) => isClosed || scheme !== "world");
   // Whoever may no longer read the znode must not be able to take it over.
-  if (hasClosed) lost.push(...beyond(OPEN, after));
-  // A protection replaces the ACLs that its owners may change.
-  if (protection === "new" && !protects(acl) && sharesAnOwner(acl, after)) lost.push(...beyond(acl, after));
+  if (closes) lost.push(...beyond(OPEN, after));
   const rest = without(acl, lost);
   const hasFollowedParent = isClosed && areSame(acl, grantsOf(before));
-  const wasEverybodys = isEverybodys(acl) && !isEverybodys(rest);
-  const followsParent = hasFollowedParent || wasEverybodys || grantsOf(rest).length === 0;
-  return followsParent && !areSame(rest, acl) ? grantsOf(after) : rest;
+  const hasAdministrator = rest.some(({ perms }) => perms.includes("a"));
+  const isOwnerless = (isEverybodys(acl) && !hasAdministrator) || grantsOf(rest).length === 0;
+  return !areSame(rest, acl) && (hasFollowedParent || isOwnerless) ? grantsOf(after) : rest;
 }
 
 /**

@@ -193,14 +193,22 @@ fn znode_with_another_acl_than_its_parent_keeps_an_owner_and_no_removed_user() {
     let Shop { ann, .. } = &Shop::start();
     let (own, open, bobs) = ("jwt:local/ann:cdrwa", "world:anyone:cdrwa", "jwt:local/bob:cdrwa,jwt:local/ann:r");
     let (public, shared) = ("jwt:local/ann:cdrwa,world:anyone:r", "jwt:local/ann:cdrwa,jwt:local/bob:r");
-    let everybodys = "jwt:local/ann:cdrwa,world:anyone:cdrwa";
+    let (everybodys, drop_box) = ("jwt:local/ann:cdrwa,world:anyone:cdrwa", "jwt:local/ann:cdrwa,world:anyone:w");
     // The ACLs of the parent and of the znode, the commands after its deletion, and the ACL that it comes back with.
     let cases = [
         (public, open, "protect TOP".to_owned(), own),
         (public, open, "delete TOP/dir; protect TOP/dir".to_owned(), own),
         (public, open, format!("setAcl TOP/dir {own}"), own),
-        (own, shared, "protect TOP/dir".to_owned(), own),
-        (own, shared, "protect TOP".to_owned(), own),
+        (open, "jwt:local/bob:cdrwa,jwt:local/ann:r,world:anyone:cdrwa", format!("setAcl TOP/dir {own}"), bobs),
+        (public, drop_box, format!("setAcl TOP/dir {own}"), drop_box),
+        (open, shared, format!("setAcl TOP/dir jwt:local/bob:r,{own}; delete TOP/dir; create TOP/dir x {own}"), own),
+        (
+            own,
+            shared,
+            format!("delete TOP/dir; create TOP/dir x {shared}; delete TOP/dir; create TOP/dir x {own}"),
+            shared,
+        ),
+        (own, shared, format!("protect TOP {shared}"), shared),
         (own, bobs, "protect TOP".to_owned(), bobs),
         (own, bobs, format!("setAcl TOP/dir {own},jwt:local/bob:cdrwa; delete TOP/dir; create TOP/dir x {own}"), bobs),
         (own, own, format!("setAcl TOP/dir {open}; delete TOP/dir; create TOP/dir x world:anyone:cr,{bobs}"), own),
@@ -238,6 +246,14 @@ fn older_acl_of_a_parent_takes_no_znode_from_its_owner() {
         assert_eq!(values(bob, [&key]), ["secret"]);
         check(ann.run(&format!("get {key}")), 5, "");
     }
+
+    // The older ACL is the wider one here.
+    ann.all_ok(&[&format!("protect /team {both},jwt:local/eve:r"), "put /team/dir/key good", "set /team/dir bad"]);
+    let first = ann.last_zxid();
+    ann.all_ok(&["access remove /team jwt:local/eve", "deleteall /team/dir --yes"]);
+    let second = ann.last_zxid();
+    ann.all_ok(&["access remove /team jwt:local/bob", &format!("undo /team --only {first},{second} --yes")]);
+    assert_eq!(ann.ok("getAcl /team/dir/key").trim(), own);
 }
 
 #[test]
@@ -249,6 +265,7 @@ fn work_of_others_between_two_deletions_stays() {
     let creation = ann.last_zxid();
     ann.all_ok(&["create /app/key", "deleteall /app --yes"]);
     check(ann.run(&format!("undo /app/key --only {first},{} --yes", ann.last_zxid())), 4, &format!("zxid={creation}"));
+    check(ann.run(&format!("undo /app --before {first} --author jwt:local/ann")), 4, "leave out --author");
 
     ann.all_ok(&["create /app", "create -c /app/dir anns", "create /app/dir/a", "create /app/dir/b"]);
     ann.ok("delete /app/dir/a");
@@ -257,6 +274,20 @@ fn work_of_others_between_two_deletions_stays() {
     ann.ok("deleteall /app/dir --yes");
     check(ann.run(&format!("undo /app --only {first},{} --yes", ann.last_zxid())), 0, "3 created");
     assert_eq!(values(ann, ["/app/dir"]), ["bobs"]);
+
+    // Another container at the path has nothing to do with the key.
+    ann.all_ok(&[
+        "create /team",
+        "create -c /team/dir config auth::cdrwa",
+        "put /team/dir/key 1",
+        "delete /team/dir/key",
+    ]);
+    let first = ann.last_zxid();
+    bob.all_ok(&["delete /team/dir", "create -c /team/dir"]);
+    ann.ok("deleteall /team --yes");
+    ann.ok(&format!("undo /team --only {first},{} --yes", ann.last_zxid()));
+    assert_eq!(values(ann, ["/team/dir"]), ["config"]);
+    check(bob.run("get /team/dir"), 5, "");
 }
 
 #[test]

@@ -47,7 +47,7 @@ pub(super) struct PathChanges {
     /// A txn after that deletion which is not chosen.
     after_deletion: Option<OtherTxn>,
     /// The first txn so far that is not chosen.
-    other: Option<OtherTxn>,
+    pub(super) other: Option<OtherTxn>,
     /// The deletions, newest first, but only the last one, the last one of a persistent znode, and those of znodes
     /// whose ACLs were changed.
     deletions: Vec<PastChange>,

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use quorate_client::{EventKind, TreeNode};
 
 use super::changes::{Changes, OtherTxn, PathChanges};
+use super::selection::Selection;
 use crate::commands::apply::present::Present;
 use crate::commands::history::txn_fields;
 use crate::exit::Failure;
@@ -21,6 +22,7 @@ pub(super) fn check(
     top: &str,
     earlier: &BTreeMap<String, TreeNode>,
     present: &Present,
+    selection: &Selection,
 ) -> Result<(), Failure> {
     let mut conflicts: BTreeMap<&str, Option<&OtherTxn>> = BTreeMap::new();
     for (path, at_path) in &changes.paths {
@@ -61,6 +63,11 @@ pub(super) fn check(
     if conflicts.keys().all(|path| path.len() > top.len()) {
         lines.push("to keep those changes, add --exclude with each path".to_owned());
     }
-    lines.push("to take them back too, name their zxids in --only as well".to_owned());
+    let remedy = if selection.author.is_some() {
+        "to take back the changes of all authors, leave out --author"
+    } else {
+        "to take them back too, name their zxids in --only as well"
+    };
+    lines.push(remedy.to_owned());
     Err(Failure::Conflict(lines.join("\n")))
 }

@@ -87,12 +87,13 @@ impl Earlier {
         let zxid = changes.first_chosen(top, selection)? - 1;
         let firsts = changes.paths.iter().filter_map(|(path, at_path)| Some((path.as_str(), at_path.first?)));
         let existing: BTreeMap<&str, _> = firsts.filter(|(_, first)| first.kind != EventKind::Created).collect();
-        // A container is no part of an undo, but comes back as a parent, with the value that it was deleted with.
-        let deleted = |path| Some((path, changes.paths.get(path)?.chosen_deletion?));
-        let parents = lineages_of(existing.keys().copied()).into_iter().filter_map(deleted);
-        let past = PastZnodes::before(client, top, parents.chain(existing.clone()).collect()).await?;
+        let mut past = PastZnodes::before(client, top, existing.clone()).await?;
+        // A container comes back only as a parent, so it keeps what other txns wrote to it before its deletion.
+        let containers = changes.paths.iter().filter(|(_, at_path)| at_path.first.is_none() && at_path.other.is_some());
+        let deletions = containers.filter_map(|(path, at_path)| Some((path.as_str(), at_path.chosen_deletion?)));
+        past.take_later_values(client, top, deletions.collect()).await?;
         let found = &past.znodes;
-        conflicts::check(&changes, top, found, present)?;
+        conflicts::check(&changes, top, found, present, selection)?;
 
         let unreadable = existing.keys().filter(|path| !found.contains_key(**path)).count() as u64;
         let hidden = (unreadable > 0).then(|| format!("{} that you may not read", count_of(unreadable, "znode")));
@@ -123,13 +124,13 @@ impl Earlier {
             last_acls => last_acls?,
         };
         self.knows_lost_access = self.changes.is_complete && last_acls.is_complete;
+        self.narrowed = lost_access::take_away(&mut znodes, &past.parents, &last_acls, present)?;
 
         let highest = znodes.first().map_or(top, |znode| &znode.path);
         // These znodes return to their own place, so in doubt it does no harm to spell out the open ACL.
         let may_protect = |acl: &Option<Acl>| acl.as_ref().is_none_or(Acl::is_for_subtree);
         let was_protected = state.acls_above(client, highest).await?.iter().any(may_protect)
             || past.znodes.values().any(|znode| may_protect(&znode.acl));
-        self.narrowed = lost_access::take_away(&mut znodes, &past.parents, was_protected, &last_acls, present)?;
         let mut open_acls = OpenAcls::new(was_protected);
         for znode in &mut znodes {
             open_acls.omit_default(znode);

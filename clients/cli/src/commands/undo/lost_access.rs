@@ -20,71 +20,41 @@ use crate::exit::Failure;
 use crate::exposure::{grants_all, lineage_of, parent_of};
 use crate::text::escape_line;
 
-/// How the protection of a parent has changed since the earlier state.
-#[derive(Clone, Copy, PartialEq)]
-enum Protection {
-    None,
-    Kept,
-    New,
-}
-
-impl Protection {
-    /// The nearest top above `path` decides.
-    fn above<'a>(
-        path: &str,
-        parents: &BTreeMap<String, Parent>,
-        was_protected: bool,
-        acl_after: impl Fn(&str) -> Option<&'a Acl>,
-    ) -> Protection {
-        let is_below_top = |path: &&str| parent_of(path).and_then(&acl_after).is_some_and(Acl::is_for_subtree);
-        let Some(below_top) = lineage_of(path).find(is_below_top) else { return Protection::None };
-        Protection::between(parents.get(below_top).map_or(was_protected, |top| top.acl.is_for_subtree()), true)
-    }
-
-    fn between(was_protected: bool, is_protected: bool) -> Protection {
-        match (was_protected, is_protected) {
-            (_, false) => Protection::None,
-            (true, true) => Protection::Kept,
-            (false, true) => Protection::New,
-        }
-    }
-}
-
 /// Narrows the ACLs of the earlier `znodes` that were deleted since. Returns the paths whose ACLs it has changed. The
-/// znodes are in an order with parents first, `parents` has the parent of each as it was then, and `was_protected`
-/// tells whether an ancestor further up may have been the top of a protected subtree.
+/// znodes are in an order with parents first, and `parents` has the parent of each as it was then.
 pub(super) fn take_away(
     znodes: &mut [TreeNode],
     parents: &BTreeMap<String, Parent>,
-    was_protected: bool,
     last: &LastAcls,
     present: &Present,
 ) -> Result<BTreeSet<String>, Failure> {
-    // The znodes that come back.
-    let mut coming: BTreeMap<String, Parent> = BTreeMap::new();
+    // The znodes that come back: with only their own changes, and the ACLs that they end up with.
+    let mut coming: BTreeMap<String, (Parent, Acl)> = BTreeMap::new();
     let mut narrowed = BTreeSet::new();
     for znode in znodes {
         let Some(then) = znode.acl.clone() else { continue };
         let own = last.at(&znode.path).find(|(deletion, _)| deletion.stat.czxid == znode.stat.czxid);
         let mut acl = own.map_or_else(|| then.clone(), |(_, own)| with_own_changes(&then, own));
         if !present.znodes.contains_key(&znode.path) {
+            let as_parent = Parent { stat: znode.stat, acl: acl.clone() };
             acl = after_successors(acl, znode, last);
             let parent = parent_of(&znode.path).unwrap_or("/");
-            let acl_after = |path: &str| coming.get(path).map(|it| &it.acl).or_else(|| present.acl(path));
+            let acl_after = |path: &str| coming.get(path).map(|(_, acl)| acl).or_else(|| present.acl(path));
             if let (Some(before), Some(after)) = (parents.get(&znode.path), acl_after(parent)) {
-                if coming.get(parent).is_some_and(|it| it.is_older_than(before)) && is_stricter(after, &before.acl) {
+                let coming_parent = coming.get(parent).map(|(parent, _)| parent);
+                if coming_parent.is_some_and(|it| it.is_older_than(before) && is_stricter(&it.acl, &before.acl)) {
                     return Err(parent_is_older(znode, parent));
                 }
-                let protection = Protection::above(&znode.path, parents, was_protected, acl_after);
-                let stat = coming.get(parent).map(|it| &it.stat).or_else(|| present.stat(parent));
+                let is_protected = lineage_of(parent).filter_map(acl_after).any(Acl::is_for_subtree);
+                let stat = coming_parent.map(|it| &it.stat).or_else(|| present.stat(parent));
                 acl = if stat.is_some_and(|stat| stat.czxid != before.stat.czxid) {
                     let (acl, former) = after_deleted_parents(acl, znode, &before.acl, last);
-                    under_new_parent(acl, former, after, protection).ok_or_else(|| nobody_left(znode, parent))?
+                    under_new_parent(acl, former, after, is_protected).ok_or_else(|| nobody_left(znode, parent))?
                 } else {
-                    with_parents_changes(acl, &before.acl, after, protection)
+                    with_parents_changes(acl, &before.acl, after, is_protected)
                 };
             }
-            coming.insert(znode.path.clone(), Parent { stat: znode.stat, acl: acl.clone() });
+            coming.insert(znode.path.clone(), (as_parent, acl.clone()));
             if acl != then {
                 narrowed.insert(znode.path.clone());
             }
@@ -105,7 +75,7 @@ fn after_successors(mut acl: Acl, znode: &TreeNode, last: &LastAcls) -> Acl {
 }
 
 /// Takes away what the parent had lost at each of its deletions. `former` is its earlier ACL. Also returns the ACL to
-/// compare the next parent with: the last one that the znode has taken over, or else the earlier one.
+/// compare the next parent with: the last one that has taken access away. So a grant for a while is no loss.
 fn after_deleted_parents<'a>(
     mut acl: Acl,
     znode: &TreeNode,
@@ -114,14 +84,15 @@ fn after_deleted_parents<'a>(
 ) -> (Acl, &'a Acl) {
     let parent = parent_of(&znode.path).unwrap_or("/");
     for (deletion, after) in last.at(parent).filter(|(deletion, _)| deletion.zxid > znode.stat.czxid) {
-        let protection = Protection::between(former.is_for_subtree(), after.is_for_subtree());
-        if deletion.stat.czxid <= znode.stat.czxid {
-            acl = with_parents_changes(acl, former, after, protection);
+        let rest = if deletion.stat.czxid <= znode.stat.czxid {
+            Some(with_parents_changes(acl.clone(), former, after, after.is_for_subtree()))
         } else if is_of_owners(after, &deletion.stat, former) {
-            acl = under_new_parent(acl.clone(), former, after, protection).unwrap_or(acl);
-        }
-        if acl == for_descendants(after) {
-            former = after;
+            under_new_parent(acl.clone(), former, after, false)
+        } else {
+            None
+        };
+        if let Some(rest) = rest.filter(|rest| *rest != acl || has_closed(former, after)) {
+            (acl, former) = (rest, after);
         }
     }
     (acl, former)
@@ -135,13 +106,13 @@ fn is_of_owners(successor: &Acl, stat: &Stat, earlier: &Acl) -> bool {
 }
 
 /// As [`with_parents_changes`], for a parent that was created again. Returns `None` if nobody keeps access.
-fn under_new_parent(acl: Acl, before: &Acl, after: &Acl, protection: Protection) -> Option<Acl> {
+fn under_new_parent(acl: Acl, before: &Acl, after: &Acl, is_protected: bool) -> Option<Acl> {
     // Everybody owns an open parent, so only the znode's own ACL tells a stranger from an owner.
     let owners = if grants_all(before, Perms::ADMIN) { &acl } else { before };
-    if protection == Protection::None && !shares_an_owner(owners, after) {
+    if !is_protected && !shares_an_owner(owners, after) {
         return Some(acl);
     }
-    without_newcomers(&with_parents_changes(acl.clone(), before, after, protection), &acl)
+    without_newcomers(&with_parents_changes(acl.clone(), before, after, is_protected), &acl)
 }
 
 /// What an older ACL lacks, nobody has lost. But it does not tell what they have lost later, either.
@@ -175,26 +146,23 @@ fn with_own_changes(then: &Acl, last: &Acl) -> Acl {
 
 /// `before` and `after` are the ACLs of the parent. Outside of a protected subtree, the public often loses only the
 /// right to change a parent, so its losses count only if it may no longer read.
-fn with_parents_changes(acl: Acl, before: &Acl, after: &Acl, protection: Protection) -> Acl {
-    let has_closed = grants_all(before, Perms::READ) && !grants_all(after, Perms::READ);
-    let is_closed = has_closed || protection != Protection::None;
+fn with_parents_changes(acl: Acl, before: &Acl, after: &Acl, is_protected: bool) -> Acl {
+    let closes = has_closed(before, after) && grants_all(&acl, Perms::READ);
+    let is_closed = is_protected || closes;
     let mut lost = Vec::from_iter(beyond(before, after).filter(|entry| is_closed || entry.scheme != "world"));
-    if has_closed {
+    if closes {
         // Whoever may no longer read the znode must not be able to take it over.
         lost.extend(beyond(&Acl::open(), after));
     }
-    if protection == Protection::New && !acl.is_for_subtree() && shares_an_owner(&acl, after) {
-        // A protection replaces the ACLs that its owners may change.
-        lost.extend(beyond(&acl, after));
-    }
     let rest = without(&acl, &lost);
     let has_followed_parent = is_closed && acl == for_descendants(before);
-    let was_everybodys = grants_all(&acl, Perms::ADMIN) && !grants_all(&rest, Perms::ADMIN);
-    if rest != acl && (has_followed_parent || was_everybodys || for_descendants(&rest).0.is_empty()) {
-        for_descendants(after)
-    } else {
-        rest
-    }
+    let has_administrator = rest.0.iter().any(|entry| entry.perms.contains(Perms::ADMIN));
+    let is_ownerless = grants_all(&acl, Perms::ADMIN) && !has_administrator || for_descendants(&rest).0.is_empty();
+    if rest != acl && (has_followed_parent || is_ownerless) { for_descendants(after) } else { rest }
+}
+
+fn has_closed(before: &Acl, after: &Acl) -> bool {
+    grants_all(before, Perms::READ) && !grants_all(after, Perms::READ)
 }
 
 /// Anyone may have created a znode again, so the ACL that follows from it must grant nothing beyond the `earlier` one.

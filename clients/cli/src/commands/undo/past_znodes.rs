@@ -84,6 +84,24 @@ impl PastZnodes {
         Ok(found)
     }
 
+    /// Gives znodes the values that they had just before these changes. Ignores a change of another znode at the path.
+    pub(super) async fn take_later_values(
+        &mut self,
+        client: &Client,
+        top: &str,
+        mut changes: BTreeMap<&str, PastChange>,
+    ) -> Result<(), Error> {
+        changes.retain(|path, PastChange { stat, .. }| {
+            self.znodes.get(*path).is_some_and(|it| it.stat.czxid == stat.czxid && it.stat.version != stat.version)
+        });
+        for (path, later) in PastZnodes::before(client, top, changes.clone()).await?.znodes {
+            if let Some(znode) = self.znodes.get_mut(&path).filter(|_| changes.contains_key(&*path)) {
+                znode.data = later.data;
+            }
+        }
+        Ok(())
+    }
+
     fn insert(&mut self, znode: &TreeNode, state: &BTreeMap<String, TreeNode>, zxid: u64) {
         self.znodes.insert(znode.path.clone(), znode.clone());
         match parent_of(&znode.path).and_then(|parent| state.get(parent)) {
