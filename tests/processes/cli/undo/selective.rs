@@ -191,9 +191,13 @@ fn lost_access_stays_lost_if_parents_were_deleted_or_znodes_were_created_again()
 #[test]
 fn znode_with_another_acl_than_its_parent_keeps_an_owner_and_no_removed_user() {
     let Shop { ann, .. } = &Shop::start();
-    let (own, open, bobs) = ("jwt:local/ann:cdrwa", "world:anyone:cdrwa", "jwt:local/bob:cdrwa,jwt:local/ann:r");
-    let (public, shared) = ("jwt:local/ann:cdrwa,world:anyone:r", "jwt:local/ann:cdrwa,jwt:local/bob:r");
-    let (everybodys, drop_box) = ("jwt:local/ann:cdrwa,world:anyone:cdrwa", "jwt:local/ann:cdrwa,world:anyone:w");
+    let own = "jwt:local/ann:cdrwa";
+    let open = "world:anyone:cdrwa";
+    let bobs = "jwt:local/bob:cdrwa,jwt:local/ann:r";
+    let public = "jwt:local/ann:cdrwa,world:anyone:r";
+    let shared = "jwt:local/ann:cdrwa,jwt:local/bob:r";
+    let everybodys = "jwt:local/ann:cdrwa,world:anyone:cdrwa";
+    let drop_box = "jwt:local/ann:cdrwa,world:anyone:w";
     // The ACLs of the parent and of the znode, the commands after its deletion, and the ACL that it comes back with.
     let cases = [
         (public, open, "protect TOP".to_owned(), own),
@@ -215,7 +219,8 @@ fn znode_with_another_acl_than_its_parent_keeps_an_owner_and_no_removed_user() {
         (everybodys, own, format!("delete TOP/dir; create TOP/dir x {bobs},world:anyone:c"), own),
     ];
     for (number, (parent, acl, later, expected)) in cases.into_iter().enumerate() {
-        let (top, key) = (format!("/{number}"), format!("/{number}/dir/key"));
+        let top = format!("/{number}");
+        let key = format!("/{number}/dir/key");
         ann.all_ok(&[&format!("create {top} x {parent}"), &format!("create {top}/dir x {parent}")]);
         ann.all_ok(&[&format!("create {key} good {acl}"), &format!("delete {key}")]);
         let deletion = ann.last_zxid();
@@ -228,10 +233,12 @@ fn znode_with_another_acl_than_its_parent_keeps_an_owner_and_no_removed_user() {
 #[test]
 fn older_acl_of_a_parent_takes_no_znode_from_its_owner() {
     let Shop { ann, bob, operator, .. } = &Shop::start();
-    let (own, both) = ("jwt:local/ann:cdrwa", "jwt:local/ann:cdrwa,jwt:local/bob:cdrwa");
+    let own = "jwt:local/ann:cdrwa";
+    let both = "jwt:local/ann:cdrwa,jwt:local/bob:cdrwa";
     let cases = [("set TOP bad", format!("setAcl TOP {both}")), ("delete TOP", format!("create TOP new {both}"))];
     for (number, (mistake, grant)) in cases.into_iter().enumerate() {
-        let (top, key) = (format!("/tenants/shop/{number}"), format!("/{number}/key"));
+        let top = format!("/tenants/shop/{number}");
+        let key = format!("/{number}/key");
         ann.ok(&format!("create /{number} good {own}"));
         let start = ann.last_zxid();
         operator.all_ok(&[&mistake.replace("TOP", &top), &grant.replace("TOP", &top)]);

@@ -91,8 +91,10 @@ fn after_deleted_parents<'a>(
         } else {
             None
         };
-        if let Some(rest) = rest.filter(|rest| *rest != acl || has_closed(former, after)) {
-            (acl, former) = (rest, after);
+        let Some(rest) = rest else { continue };
+        if rest != acl || has_closed(former, after) {
+            acl = rest;
+            former = after;
         }
     }
     (acl, former)

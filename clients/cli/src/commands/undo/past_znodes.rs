@@ -94,8 +94,9 @@ impl PastZnodes {
         changes.retain(|path, PastChange { stat, .. }| {
             self.znodes.get(*path).is_some_and(|it| it.stat.czxid == stat.czxid && it.stat.version != stat.version)
         });
-        for (path, later) in PastZnodes::before(client, top, changes.clone()).await?.znodes {
-            if let Some(znode) = self.znodes.get_mut(&path).filter(|_| changes.contains_key(&*path)) {
+        let mut later = PastZnodes::before(client, top, changes.clone()).await?;
+        for path in changes.into_keys() {
+            if let (Some(znode), Some(later)) = (self.znodes.get_mut(path), later.znodes.remove(path)) {
                 znode.data = later.data;
             }
         }
