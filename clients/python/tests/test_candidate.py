@@ -96,6 +96,30 @@ def test_stands_again_after_losing_its_place_or_the_leadership(quorate, start, c
     assert [line.partition(" path")[0] for line in lines] == ["candidate stands again"] * 3
 
 
+def test_reports_a_loss_that_the_work_notices_first(start, monkeypatch):
+    """A server can tell the lock's watch that the session has ended before it tells the session."""
+    refusals = [QuorateError("SESSION_EXPIRED", "the session has ended")]
+    watch, wait_until_lost = aio.Lock._watch_or_look, aio.Lock.wait_until_lost
+
+    async def refuse_once(lock):
+        if refusals:
+            raise refusals.pop()
+        await watch(lock)
+
+    async def wait_late_in_the_background(lock):
+        if not threading.current_thread().name.startswith("ThreadPoolExecutor"):
+            await lock._session.runtime.wait_any(timeout=1)
+        return await wait_until_lost(lock)
+
+    monkeypatch.setattr(aio.Lock, "_watch_or_look", refuse_once)
+    monkeypatch.setattr(aio.Lock, "wait_until_lost", wait_late_in_the_background)
+    service = start()
+    first = service.next()
+    assert service.next() == "stopping"
+    assert service.next().token > first.token
+    assert service.candidate.last_error.reason == "SESSION_EXPIRED"
+
+
 def test_close_releases_when_the_work_has_returned(quorate, start, monkeypatch, caplog):
     client, leader = quorate.client(), start()
     leadership, waiter = leader.next(), start()

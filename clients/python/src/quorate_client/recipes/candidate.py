@@ -106,10 +106,7 @@ class Candidate(Resource):
     async def _lead(
         self, session: Session, leadership: Lock, lead: Callable[[Lock], Awaitable[object]]
     ) -> QuorateError | None:
-        async def make_loss_final() -> None:
-            leadership._revoke(await leadership.wait_until_lost())
-
-        self._runtime.spawn(make_loss_final())
+        leadership._make_loss_final()
         try:
             await lead(leadership)
         except Exception as error:

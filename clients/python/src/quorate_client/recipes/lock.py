@@ -80,6 +80,7 @@ class Lock(Resource):
         self.token = token
         """The fencing token: greater than those of all earlier holders."""
         self._is_gone = False
+        self._is_loss_final = False
         self._revoked: Future[QuorateError] = Future()
         self._failure: Future[QuorateError] = Future()  # of the present attempt to watch the znode
         self._watching: Task[None] | None = None
@@ -104,6 +105,11 @@ class Lock(Resource):
         if not self._revoked.is_done:
             self._revoked.set_result(reason)
         self._stop_watching()
+
+    def _make_loss_final(self) -> None:
+        """Revokes the lock at its first loss, even if the session or the watch recovers."""
+        self._is_loss_final = True
+        self._session.runtime.spawn(self.wait_until_lost())
 
     async def _look(self) -> None:
         try:
@@ -148,6 +154,12 @@ class Lock(Resource):
 
     async def wait_until_lost(self) -> QuorateError:
         """Returns when the lock is lost, with the reason."""
+        loss = await self._next_loss()
+        if self._is_loss_final:
+            self._revoke(loss)
+        return loss
+
+    async def _next_loss(self) -> QuorateError:
         self._start_watching()
         failure = self._failure
         try:
