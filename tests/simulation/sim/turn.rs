@@ -332,7 +332,7 @@ impl World {
     /// Carries out an effect that concerns other servers.
     fn handle_peer_output(&mut self, id: Id, output: PeerOutput) {
         match output {
-            PeerOutput::Notify { to, notification } => self.notify(id, Id::of(to), notification),
+            PeerOutput::Notify { to, notification } => self.notify(id, Id::of(to), *notification),
             PeerOutput::Dial { to } => self.dial(id, Id::of(to)),
             PeerOutput::Send { connection, message } => self.send(id, connection, message),
             PeerOutput::Close { connection } => self.close(id, connection),

@@ -89,7 +89,7 @@ impl Peers {
                 PeerOutput::Send { connection, message } => {
                     tasks.extend(self.shared.session(connection).and_then(|session| session.send(message)));
                 }
-                PeerOutput::Notify { to, notification } => tasks.extend(self.notify(to, notification)),
+                PeerOutput::Notify { to, notification } => tasks.extend(self.notify(to, *notification)),
                 PeerOutput::Close { connection } => {
                     tasks.extend(self.shared.session(connection).and_then(|session| session.close()));
                 }

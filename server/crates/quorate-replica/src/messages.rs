@@ -144,7 +144,8 @@ pub(crate) fn encode_request<O: Encode + HeapBytes>(
     out.put_u64_le(remaining_ms);
     out.put_u8(u8::from(owns_session));
     put_request(&mut out, request);
-    Bytes::from(out)
+    // With spare capacity, `Bytes` would need a second allocation.
+    Bytes::from(out.into_boxed_slice())
 }
 
 impl ToLeader {

@@ -73,24 +73,31 @@ impl Reader {
         if self.bytes.len() < count { Err(DecodeError::Short) } else { Ok(()) }
     }
 
+    /// Copies the next bytes. For a few bytes, that costs less than sharing them.
+    #[inline]
+    pub fn array<const N: usize>(&mut self) -> Result<[u8; N], DecodeError> {
+        let array = *self.bytes.first_chunk().ok_or(DecodeError::Short)?;
+        self.bytes.advance(N);
+        Ok(array)
+    }
+
+    #[inline]
     pub fn u8(&mut self) -> Result<u8, DecodeError> {
-        self.need(1)?;
-        Ok(self.bytes.get_u8())
+        self.array().map(u8::from_le_bytes)
     }
 
+    #[inline]
     pub fn u32(&mut self) -> Result<u32, DecodeError> {
-        self.need(4)?;
-        Ok(self.bytes.get_u32_le())
+        self.array().map(u32::from_le_bytes)
     }
 
+    #[inline]
     pub fn u64(&mut self) -> Result<u64, DecodeError> {
-        self.need(8)?;
-        Ok(self.bytes.get_u64_le())
+        self.array().map(u64::from_le_bytes)
     }
 
     pub fn u128(&mut self) -> Result<u128, DecodeError> {
-        self.need(16)?;
-        Ok(self.bytes.get_u128_le())
+        self.array().map(u128::from_le_bytes)
     }
 
     pub fn i32(&mut self) -> Result<i32, DecodeError> {
@@ -150,8 +157,11 @@ impl Reader {
     }
 
     pub fn text(&mut self) -> Result<String, DecodeError> {
-        let bytes = self.buffer()?;
-        core::str::from_utf8(&bytes).map(String::from).map_err(|_| DecodeError::Invalid("UTF-8"))
+        let len = self.u32()? as usize;
+        let bytes = self.bytes.get(..len).ok_or(DecodeError::Short)?;
+        let text = core::str::from_utf8(bytes).map(String::from).map_err(|_| DecodeError::Invalid("UTF-8"))?;
+        self.bytes.advance(len);
+        Ok(text)
     }
 
     pub fn acl(&mut self) -> Result<Acl, DecodeError> {

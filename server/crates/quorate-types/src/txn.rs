@@ -545,8 +545,7 @@ impl TxnBody {
             }
             kind @ (OPEN_SESSION | OPEN_SESSION_OF_TENANT) => {
                 let (id, timeout_ms) = (SessionId(reader.u64()?), reader.u32()?);
-                let mut secret = SessionSecret::default();
-                secret.0.copy_from_slice(&reader.raw(16)?);
+                let secret = SessionSecret(reader.array()?);
                 let tenant = if kind == OPEN_SESSION { TenantId::NONE } else { read_tenant(reader)? };
                 Ok(TxnBody::OpenSession { id, timeout_ms, secret, tenant })
             }

@@ -426,13 +426,13 @@ impl Local {
             self.links.set_asked(to, self.now_ms);
         }
         let notification = self.notification(to, view);
-        out.push(Output::Peer(PeerOutput::Notify { to, notification }));
+        out.push(Output::Peer(PeerOutput::Notify { to, notification: Box::new(notification) }));
     }
 
     /// Sends this server's vote or leader in a notification that needs no answer.
     pub(crate) fn answer(&self, to: ServerId, view: &LeaderView, out: &mut Vec<Output>) {
         let notification = Notification { is_answer: true, ..self.notification(to, view) };
-        out.push(Output::Peer(PeerOutput::Notify { to, notification }));
+        out.push(Output::Peer(PeerOutput::Notify { to, notification: Box::new(notification) }));
     }
 
     fn notification(&self, to: ServerId, view: &LeaderView) -> Notification {

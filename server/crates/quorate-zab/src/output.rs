@@ -3,6 +3,7 @@
 //! Outputs for one destination (the log, a connection, a link, the replica) have to be carried out in order. An output
 //! that depends on the disk is emitted only after the disk has reported.
 
+use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 
 use bytes::Bytes;
@@ -92,8 +93,8 @@ pub enum PeerOutput {
     MembersChanged(BTreeMap<ServerId, Member>),
     /// Send a notification on the link to a server. If the link is slow, only the newest notification has to be queued.
     /// If the link is down, none may be queued: a process must not receive notifications that were sent before it
-    /// started.
-    Notify { to: ServerId, notification: Notification },
+    /// started. The box keeps the frequent outputs small.
+    Notify { to: ServerId, notification: Box<Notification> },
     /// Open a connection to a leader. Answered by [`crate::Input::Connected`] or [`crate::Input::DialFailed`].
     Dial { to: ServerId },
     /// Send a message on a connection.

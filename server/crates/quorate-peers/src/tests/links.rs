@@ -25,7 +25,7 @@ fn addresses(servers: &[TestServer]) -> Vec<(u8, String)> {
 }
 
 fn notify(to: u8, round: u64) -> PeerOutput {
-    PeerOutput::Notify { to: ServerId(to), notification: notification(round) }
+    PeerOutput::Notify { to: ServerId(to), notification: Box::new(notification(round)) }
 }
 
 /// Accepts a link as server 2, and queues the reply to the hello.

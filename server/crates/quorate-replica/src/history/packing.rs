@@ -22,26 +22,13 @@ mod form {
     pub(super) const OF_PARENT: u8 = 4;
 }
 
-const VARINT_BYTES_MAX: usize = 10;
-
-const STAT_BYTES_MAX: usize = 2 + 11 * VARINT_BYTES_MAX;
-
 /// Appends a number as LEB128: seven bits in each byte, the lowest first.
-pub(super) fn put_varint(out: &mut Vec<u8>, number: u64) {
-    let mut bytes = [0; VARINT_BYTES_MAX];
-    let len = write_varint(&mut bytes, 0, number);
-    out.extend_from_slice(&bytes[..len]);
-}
-
-/// Writes a number at `at`. Returns the offset after it.
-fn write_varint(bytes: &mut [u8], mut at: usize, mut number: u64) -> usize {
+pub(super) fn put_varint(out: &mut Vec<u8>, mut number: u64) {
     while number >= 0x80 {
-        bytes[at] = number as u8 | 0x80;
-        at += 1;
+        out.push(number as u8 | 0x80);
         number >>= 7;
     }
-    bytes[at] = number as u8;
-    at + 1
+    out.push(number as u8);
 }
 
 /// Appends a stat: two bytes with a bit for each field that differs from its base value, then the differences.
@@ -59,17 +46,13 @@ pub(super) fn put_stat(out: &mut Vec<u8>, stat: &Stat, base: DeltaBase) {
         u64::from(stat.data_length),
         u64::from(stat.num_children),
     ];
-    let mut bytes = [0; STAT_BYTES_MAX];
-    let mut len = 2;
-    let mut present = 0u16;
-    for (at, difference) in differences.into_iter().enumerate() {
+    let present = differences.iter().rfold(0u16, |bits, difference| bits << 1 | u16::from(*difference != 0));
+    out.extend_from_slice(&present.to_le_bytes());
+    for difference in differences {
         if difference != 0 {
-            present |= 1 << at;
-            len = write_varint(&mut bytes, len, difference);
+            put_varint(out, difference);
         }
     }
-    bytes[..2].copy_from_slice(&present.to_le_bytes());
-    out.extend_from_slice(&bytes[..len]);
 }
 
 /// Appends the before image of a change that has this `stat`: a byte with its form, the time to live if the znode has

@@ -226,7 +226,7 @@ impl World {
         use quorate_zab::Input as ZabInput;
         match output {
             PeerOutput::Notify { to, notification } if self.is_connected(from, to) => {
-                self.in_transit.push_back((to, ZabInput::Notified { from, notification }));
+                self.in_transit.push_back((to, ZabInput::Notified { from, notification: *notification }));
             }
             PeerOutput::Dial { to } if self.is_connected(from, to) => {
                 self.last_connection += 1;

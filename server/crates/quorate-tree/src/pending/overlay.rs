@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 
 use foldhash::fast::FixedState;
 use hashbrown::HashMap;
+use hashbrown::hash_map::EntryRef;
 use quorate_types::{Acl, NodeKind, SessionId, Stat, TenantId, Zxid};
 use smallvec::SmallVec;
 
@@ -348,8 +349,10 @@ impl Overlay {
         self.overhead.remove_applied(zxid);
         self.acls.remove_applied(zxid);
         for path in paths {
-            if self.znodes.get(path).is_some_and(|pending| pending.zxid <= zxid) {
-                self.znodes.remove(path);
+            if let EntryRef::Occupied(pending) = self.znodes.entry_ref(path)
+                && pending.get().zxid <= zxid
+            {
+                pending.remove();
             }
         }
         for id in sessions {

@@ -86,7 +86,7 @@ pub fn read_request(reader: &mut Reader) -> Result<Request<Forwarded>, DecodeErr
     let session_kind = reader.u8()?;
     let session = match session_kind {
         0 => None,
-        1 | 2 => Some((SessionId(reader.u64()?), read_secret(reader)?)),
+        1 | 2 => Some((SessionId(reader.u64()?), SessionSecret(reader.array()?))),
         _ => return Err(DecodeError::Invalid("session of a request")),
     };
     let id_kind = reader.u8()?;
@@ -111,13 +111,6 @@ pub fn read_request(reader: &mut Reader) -> Result<Request<Forwarded>, DecodeErr
         deadline_ms: u64::MAX,
         origin: None,
     })
-}
-
-fn read_secret(reader: &mut Reader) -> Result<SessionSecret, DecodeError> {
-    let mut secret = SessionSecret::default();
-    let bytes = reader.raw(secret.0.len())?;
-    secret.0.copy_from_slice(&bytes);
-    Ok(secret)
 }
 
 const WRITE: u8 = 1;
@@ -228,7 +221,7 @@ fn read_op(reader: &mut Reader) -> Result<Forwarded, DecodeError> {
             Update::Multi(ops)
         }
         DELETE_TREE => Update::DeleteTree { path: read_path(reader)?, max: reader.u32()? },
-        OPEN_SESSION => Update::OpenSession { timeout_ms: reader.u32()?, secret: read_secret(reader)? },
+        OPEN_SESSION => Update::OpenSession { timeout_ms: reader.u32()?, secret: SessionSecret(reader.array()?) },
         BIND_SESSION => Update::BindSession,
         CLOSE_SESSION => Update::CloseSession,
         RESTORE => Update::Restore(Restore::decode(reader)?),

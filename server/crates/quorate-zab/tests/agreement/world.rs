@@ -500,7 +500,7 @@ impl World {
                 if self.network.links_up.contains(&(id, to)) && self.network.passes(id, to) {
                     let in_ms = self.random_in(self.config.latency_ms);
                     // The notification is dropped if the receiving process ends first.
-                    self.schedule(in_ms, Some(to), Event::Notified { from: id, to, notification });
+                    self.schedule(in_ms, Some(to), Event::Notified { from: id, to, notification: *notification });
                 }
             }
             PeerOutput::Dial { to } => {

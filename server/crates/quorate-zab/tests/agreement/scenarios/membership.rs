@@ -115,7 +115,7 @@ fn vote_of_removed_server_does_not_change_election_round() {
     let answer = world.with(TWO, |zab, out| {
         zab.step(now_ms, Input::Notified { from: ONE, notification: stale }, out);
         out.iter().find_map(|output| match output {
-            Output::Peer(PeerOutput::Notify { to: ONE, notification }) => Some(notification.clone()),
+            Output::Peer(PeerOutput::Notify { to: ONE, notification }) => Some(*notification.clone()),
             _ => None,
         })
     });
