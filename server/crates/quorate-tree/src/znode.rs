@@ -208,12 +208,30 @@ impl Znode {
         self.body_len() + if matches!(self.body, Body::Shared(_)) { SHARING_BYTES } else { 0 }
     }
 
-    /// Replaces the data, and returns the old data without copying it.
+    /// Replaces the data, and returns the old data.
     pub(crate) fn replace_data(&mut self, data: Option<&[u8]>, values: &SharedValues) -> Option<Bytes> {
+        // Counters and heartbeats keep their length. Copying their old data into a short-lived allocation causes fewer
+        // cache misses than exchanging a long-lived one.
+        if let Some(data) = data
+            && let Some(stored) = self.packed_data_mut()
+            && stored.len() == data.len()
+        {
+            let old = Bytes::copy_from_slice(stored);
+            stored.copy_from_slice(data);
+            return Some(old);
+        }
         let new = Body::new(self.name(), data, values);
         let old = core::mem::replace(&mut self.body, new);
         let was_null = core::mem::replace(&mut self.data_is_null, data.is_none());
         (!was_null).then(|| old.into_data(self.name_len))
+    }
+
+    /// The data, unless it is null or shared.
+    fn packed_data_mut(&mut self) -> Option<&mut [u8]> {
+        match &mut self.body {
+            Body::Packed(body) if !self.data_is_null => Some(&mut body[usize::from(self.name_len)..]),
+            Body::Packed(_) | Body::Shared(_) => None,
+        }
     }
 
     /// Returns the data without copying it.
