@@ -33,7 +33,7 @@ pub(crate) enum Command {
     /// Restore the whole state, or the znodes of one tenant, from a backup
     #[command(after_help = restore::EXAMPLES, after_long_help = with_exit_codes(restore::EXAMPLES))]
     Restore(restore::Restore),
-    /// Make a damaged or foreign data directory usable again, or continue without the other servers
+    /// Make a corrupt or foreign data directory usable again, or continue without the other servers
     #[command(after_help = recover::EXAMPLES, after_long_help = with_exit_codes(recover::EXAMPLES))]
     Recover(recover::Recover),
     /// Move the data of a stopped server aside, so that it copies that of the others

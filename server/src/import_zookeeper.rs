@@ -90,7 +90,7 @@ pub(crate) struct ImportZookeeper {
     #[arg(long)]
     leave_out: bool,
 
-    /// Import even if ZooKeeper's files are incomplete or damaged
+    /// Import even if ZooKeeper's files are incomplete or corrupt
     #[arg(long)]
     force: bool,
 }

@@ -81,7 +81,7 @@ pub(crate) enum Token {
     /// Print the content of a token from standard input, without its signature
     #[command(after_help = INSPECT_EXAMPLES, after_long_help = with_exit_codes(INSPECT_EXAMPLES))]
     Inspect(Inspect),
-    /// Revoke the present tokens of a caller or a tenant
+    /// Revoke the current tokens of a caller or a tenant
     #[command(after_help = REVOKE_EXAMPLES, after_long_help = with_exit_codes(REVOKE_EXAMPLES))]
     Revoke(Revoke),
 }

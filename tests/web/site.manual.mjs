@@ -33,8 +33,22 @@ test("the search finds a section", async (t) => {
   const page = await open(t, { width: 1400, height: 900 });
   await page.getByRole("button", { name: /search/i }).click();
   await page.getByRole("searchbox").pressSequentially("fencing tokens");
-  await page.getByRole("link", { name: /Locks and elections » Fencing tokens/ }).click();
+  await page.getByRole("link", { name: /Distributed locks and leader election » Fencing tokens/ }).click();
   await page.waitForURL(/using\/locks\.html.*#fencing-tokens$/);
+});
+
+test("the search finds settings, metrics and alerts by their names", async (t) => {
+  const page = await open(t, { width: 1400, height: 900 });
+  await page.getByRole("button", { name: /search/i }).click();
+  for (const [name, title] of [
+    ["sync_limit_ms", /Configuration »/],
+    ["quorate_disk_sync_seconds", /Metrics »/],
+    ["QuorateNoLeader", /Alerts » QuorateNoLeader/],
+  ]) {
+    await page.getByRole("searchbox").clear();
+    await page.getByRole("searchbox").pressSequentially(name);
+    await page.getByRole("link", { name: title }).first().waitFor();
+  }
 });
 
 test("no page of the manual is wider than a phone", async (t) => {

@@ -161,13 +161,13 @@ pub enum Command {
     #[command(after_help = reconfig::TRANSFER_EXAMPLES,
         after_long_help = with_exit_codes(reconfig::TRANSFER_EXAMPLES))]
     TransferLeadership(reconfig::TransferLeadership),
-    /// Take over from the ZooKeeper ensemble that the servers follow, or go back
+    /// Take over from the ZooKeeper ensemble that the servers follow, or roll back
     #[command(after_help = takeover::EXAMPLES, after_long_help = with_exit_codes(takeover::EXAMPLES))]
     Takeover(takeover::Takeover),
     /// Measure the throughput and latency of the ensemble
     #[command(after_help = bench::EXAMPLES, after_long_help = with_exit_codes(bench::EXAMPLES))]
     Bench(bench::Bench),
-    /// Print the versions of this program and of the server
+    /// Print the versions of this binary and of the server
     #[command(after_long_help = EXIT_CODES)]
     Version(version::Version),
     /// Start an interactive shell with history and completion

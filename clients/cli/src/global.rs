@@ -78,7 +78,7 @@ pub struct Global {
     #[arg(long, global = true, value_name = "PATH", value_parser = parse_chroot)]
     pub chroot: Option<String>,
 
-    /// Time limit of a request: 500ms, 10s, 2m
+    /// Timeout of a request: 500ms, 10s, 2m
     #[arg(long, global = true, value_name = "TIME", default_value = "10s", value_parser = duration::parse)]
     pub timeout: Duration,
 

@@ -61,7 +61,7 @@ SIGINT, SIGQUIT and SIGHUP are not forwarded, because the terminal sends them to
 the command, too.
 
 On Linux, the processes that the command starts end when the lock is lost, also
-after kill -9 of this program. To keep one running, start it with setsid. If the
+after kill -9 of this process. To keep one running, start it with setsid. If the
 command exits by itself, its background processes continue without the lock.
 After SIGTERM, SIGINT or SIGQUIT, the lock is kept until all of them have ended.";
 
@@ -84,7 +84,7 @@ pub(crate) struct GuardedCommand {
     #[arg(long = "try", conflicts_with = "wait")]
     only_if_free: bool,
 
-    /// Time until another client can take over when this program or its machine fails: 1s to 300s
+    /// Time until another client can take over when this process or its machine fails: 1s to 300s
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration::parse)]
     session_timeout: Duration,
 

@@ -17,7 +17,7 @@ Examples:
   quorate snapshot inspect - < all.snapshot
   quorate snapshot inspect all.snapshot --output json | jq -r .zxid
 
-No server is needed. The error for a damaged file shows where the damage is.";
+No server is needed. The error for a corrupt file shows where the corruption is.";
 
 const CHUNK_BYTES: usize = 256 * 1024;
 

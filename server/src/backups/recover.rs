@@ -23,7 +23,7 @@ Examples:
   quorate recover /var/lib/quorate
 
 For a server that cannot start with its data, or cannot get a quorum any more:
-the log or the meta record is damaged, the other servers are lost for good, or
+the log or the meta record is corrupt, the other servers are lost for good, or
 the configuration has another server_id or cluster_name.
 
 The directory gets the newest state that can be read, with all sessions, as that

@@ -40,7 +40,7 @@ Sessions, ephemeral znodes and request ids of the backup are not restored. A
 restore that fails changes nothing. Restores need every permission on /, which
 all clients have by default.
 
-ACLs are restored, too. The command first reads the present state, and names the
+ACLs are restored, too. The command first reads the current state, and names the
 subtrees that lose their protection or get back another ACL.
 
 With --log, a server's log is replayed on top of the backup, or of one of that
@@ -49,7 +49,7 @@ server's own snapshots, up to the given txn or time.
 With --tenant, only the znodes of that tenant are replaced, and only its
 sessions end. The tenant must be suspended, and stays so until `quorate tenant
 resume`. Unlike a restore of the whole state, one that fails can leave the
-tenant with a part of its znodes. Then repeat the restore.";
+tenant with a part of its znodes. Then retry the restore.";
 
 const CHUNK_BYTES: usize = 256 * 1024;
 
@@ -80,7 +80,7 @@ pub(crate) struct Restore {
     #[arg(long)]
     force_cluster: bool,
 
-    /// Do not name the ACLs that change, which saves the time and the memory for reading the present state
+    /// Do not name the ACLs that change, which saves the time and the memory for reading the current state
     #[arg(long)]
     no_acl_warnings: bool,
 

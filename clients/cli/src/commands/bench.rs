@@ -33,7 +33,7 @@ Examples:
 The command creates ephemeral znodes and deletes them at the end; if it is
 killed, they are deleted with its session. Connections are spread over the
 servers of --server. Each caller waits for a reply before its next call. The
-result includes the CPU time of this program, also for each call. In Quorate's
+result includes the CPU time of this process, also for each call. In Quorate's
 repository, tests/clients/bench compares that with ZooKeeper's clients.";
 
 /// Session timeout, long enough for a machine that the benchmark overloads.

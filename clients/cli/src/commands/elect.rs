@@ -25,7 +25,7 @@ Examples:
   quorate elect /leaders/cron --observe --count 1              who leads now?
 
 Leadership lasts until the command ends; then another candidate leads. With
---repeat, this program becomes a candidate again after its command has ended,
+--repeat, this process becomes a candidate again after its command has exited,
 after leadership was lost, and if its session expires while it waits.";
 
 /// Pause before the next election, so that a command that fails immediately does not cause a busy loop.

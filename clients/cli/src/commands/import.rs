@@ -43,7 +43,7 @@ Examples:
 
 The whole file is checked before any znode is created. Ephemeral znodes are left
 out, since their sessions cannot be imported. A parent with an ACL also grants
-you everything until all znodes exist. After an interrupted import, repeat the
+you everything until all znodes exist. After an interrupted import, rerun the
 command as the same caller with --existing skip, or without a change if it has
 --existing overwrite. This creates the missing znodes, and sets the final ACLs.";
 

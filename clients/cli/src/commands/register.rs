@@ -52,7 +52,7 @@ pub struct Register {
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = duration::parse, requires = "check")]
     check_timeout: Duration,
 
-    /// Time for which the instance stays listed when this program or its machine fails: 1s to 300s
+    /// Time for which the instance stays listed when this process or its machine fails: 1s to 300s
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration::parse)]
     session_timeout: Duration,
 

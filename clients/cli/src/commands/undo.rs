@@ -74,7 +74,7 @@ pub struct Undo {
     #[arg(short, long)]
     yes: bool,
 
-    /// Show the present and the earlier values, which may be secrets
+    /// Show the current and the earlier values, which may be secrets
     #[arg(long)]
     show_values: bool,
 

@@ -24,7 +24,7 @@ Examples:
   quorate watch /app/config/port            one znode
   quorate watch -R /app --data              a subtree, with data
   quorate watch -R /app --previous          with the last data of deleted znodes
-  quorate watch -R /app --initial           present state, then changes
+  quorate watch -R /app --initial           current state, then changes
   quorate watch /app -R --count 1           exits after one change
   quorate watch -R / --output json | jq .   one JSON object on each line
   quorate watch -R /app --exec-retry 5s --exec -- ./reload
@@ -35,7 +35,7 @@ command between two changes of a txn, use --from with ZXID.INDEX of the last
 change: a message shows this value. With --output json, ZXID and INDEX are the
 fields `zxid` and `index` of the last line.
 
-With --exec, the command runs now and after changes. It gets the present state
+With --exec, the command runs now and after changes. It gets the current state
 on its standard input: one JSON object for each znode, as from `quorate tree
 --data --output json`. Changes during a run are combined into one more run.";
 
@@ -55,7 +55,7 @@ pub struct Watch {
     #[arg(short, long)]
     children: bool,
 
-    /// Print the present state first
+    /// Print the current state first
     #[arg(short, long, conflicts_with = "from")]
     initial: bool,
 

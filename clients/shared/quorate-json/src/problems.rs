@@ -106,7 +106,7 @@ impl Ensemble {
             let page = if status.awaited_ids.is_empty() {
                 "operating/trouble.md#no-quorum"
             } else {
-                "operating/starting.md#three-servers"
+                "operating/starting.md#bootstrap-a-cluster"
             };
             problems.push(match self.missing_servers() {
                 Some(text) => problem(Critical, None, page, text),
@@ -217,7 +217,8 @@ impl Ensemble {
             let text = format!(
                 "the disk of server {id} takes {seconds:.1} s for a sync: `iostat -x 1` shows what else uses it"
             );
-            (disk.sync_ms >= SLOW_SYNC_MS).then(|| problem(Warning, id, "operating/disks.md#slow-disks", text))
+            (disk.sync_ms >= SLOW_SYNC_MS)
+                .then(|| problem(Warning, id, "operating/disks.md#slow-disks-and-fsync-latency", text))
         }
     }
 
@@ -299,7 +300,7 @@ impl Ensemble {
 }
 
 fn of_damage(id: u32, figures: &ServerFigures) -> Option<ClusterProblem> {
-    let page = "operating/disks.md#damage-found-while-the-server-runs";
+    let page = "operating/disks.md#corruption-found-while-the-server-runs";
     let outcome = match figures.files_unrepaired {
         Some(true) => {
             let text = format!(
@@ -328,7 +329,7 @@ fn of_damaged_txn(id: u32, figures: &ServerFigures) -> Option<ClusterProblem> {
          beginning with `dmesg`",
         figures.damaged_txn_zxid?
     );
-    Some(problem(Warning, id, "operating/wrong-data.md#damaged-memory", text))
+    Some(problem(Warning, id, "operating/wrong-data.md#corrupt-memory", text))
 }
 
 fn of_failed_joins(id: u32, figures: &ServerFigures) -> Option<ClusterProblem> {
@@ -359,7 +360,7 @@ fn of_state(id: u32, figures: &ServerFigures) -> Option<ClusterProblem> {
              beginning with `dmesg`",
             count_of(figures.repairs.into(), "time")
         );
-        (figures.repairs > 0).then(|| problem(Warning, id, "operating/wrong-data.md#damaged-memory", text))
+        (figures.repairs > 0).then(|| problem(Warning, id, "operating/wrong-data.md#corrupt-memory", text))
     }
 }
 

@@ -105,7 +105,7 @@ groups:
         annotations:
           summary: "the servers of {{ $labels.job }} run different versions"
           action: "`quorate status --server HOST:PORT` shows the version and commit of a server. Finish the update."
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/updates.md#update-an-ensemble
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/updates.md#upgrade-an-ensemble
 
       - alert: QuorateAuthFilesDiffer
         # A server without an auth file has the hash `none`.
@@ -283,7 +283,7 @@ groups:
           action: >-
             Every write waits for the syncs of a quorum. `iostat -x 1` shows the load of the disk: check for other
             processes that write to it.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/disks.md#slow-disks
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/disks.md#slow-disks-and-fsync-latency
 
       - alert: QuorateDiskHangs
         expr: quorate_disk_sync_seconds > 10
@@ -294,7 +294,7 @@ groups:
           action: >-
             Check the disk, its controller or its network, beginning with `dmesg`. The other servers go on without it,
             unless it is needed for a quorum: see `quorate members`.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/disks.md#slow-disks
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/disks.md#slow-disks-and-fsync-latency
 
       - alert: QuorateSlowCommits
         expr: |
@@ -320,7 +320,7 @@ groups:
           action: >-
             Check with `top` for a lack of processor time, and in the log of slow requests for very large multis, tree
             reads and recursive deletes.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/monitoring.md#log
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/monitoring.md#logging
 
       - alert: QuorateSnapshotsFail
         expr: increase(quorate_snapshots_failed_total[1h]) > 0
@@ -340,7 +340,7 @@ groups:
           action: >-
             `quorate status` shows whether a new snapshot has replaced the file, which the server's log output names.
             Check the disk with `dmesg` and `smartctl`.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/disks.md#damaged-data
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/disks.md#corrupt-data
 
       - alert: QuorateFilesNotRepaired
         expr: quorate_files_unrepaired == 1
@@ -351,7 +351,7 @@ groups:
           action: >-
             Do not restart the server: its memory may be the only copy. Take a backup with `quorate backup FILE`, or if
             that fails, with `quorate export /`. Then make room on its disk, or mend what its log output names.
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/disks.md#damaged-data
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/disks.md#corrupt-data
 
       - alert: QuorateCannotJoin
         expr: quorate_failed_joins > 0
@@ -368,7 +368,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} found its state wrong, and has dropped it"
           action: "Look for memory errors with `dmesg`, and replace the host if this happens again."
-          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/wrong-data.md#damaged-memory
+          runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/wrong-data.md#corrupt-memory
 
       - alert: QuorateStateWrong
         expr: quorate_state_unsound == 1 or quorate_state_differs == 1

@@ -81,7 +81,7 @@ impl Year {
     fn roll_back(&mut self, release: &Path, meanwhile: impl FnOnce(&mut Year)) {
         self.site.run_on(&FOUNDERS, "cp /etc/quorate/auth.toml .");
         let page = include_str!("../../../../docs/operating/older-releases.md");
-        self.site.follow_page(section(page, "Going back"), &FOUNDERS);
+        self.site.follow_page(section(page, "Downgrades"), &FOUNDERS);
         self.restart_with(release);
         meanwhile(self);
         self.restart_with(server_binary());

@@ -52,7 +52,7 @@ impl Ensemble {
             name_servers(waiting().flat_map(|(_, figures)| figures.unknown_peer_ids.iter().copied())),
             name_servers(waiting().map(|(id, _)| id))
         );
-        Some(problem(Critical, None, "operating/starting.md#three-servers", text))
+        Some(problem(Critical, None, "operating/starting.md#bootstrap-a-cluster", text))
     }
 
     fn of_second_ensemble(&self) -> Option<ClusterProblem> {

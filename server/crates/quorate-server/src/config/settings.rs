@@ -234,12 +234,12 @@ pub struct Settings {
     pub watch_age_max_ms: Option<u64>,
 
     /// Memory of the whole process, at which clients have to wait or retry; 0: no limit [default: the memory of the
-    /// machine or the control group]
+    /// machine or the cgroup]
     #[arg(long, env = "QUORATE_PROCESS_MEMORY_LIMIT", value_name = "SIZE")]
     pub process_memory_limit: Option<Size>,
 
     /// Memory limit of the znodes, beyond which writes that need more are refused; 0: no limit [default: about 3/4 of
-    /// the memory of the machine or the control group]
+    /// the memory of the machine or the cgroup]
     #[arg(long, env = "QUORATE_MEMORY_LIMIT", value_name = "SIZE")]
     pub memory_limit: Option<Size>,
 
