@@ -390,10 +390,11 @@ impl EventEncoder {
         };
         let data_bytes: usize = [&event.data, &event.previous_data].into_iter().flatten().map(Bytes::len).sum();
         let is_short = data_bytes <= recent::TEXT_BYTES_MAX / 2;
-        // With several watches the field `watch` differs between streams, and in a document the comma does.
-        let is_common = is_short && !initial && self.watches.len() == 1 && self.format != EventFormat::Document;
-        let form = recent::Form { format: self.format, is_child, with_data };
         self.write_id();
+        // With several watches the field `watch` differs between streams, and in a document the comma does.
+        let has_common_form = self.watches.len() == 1 && self.format != EventFormat::Document && !self.id.is_empty();
+        let is_common = is_short && !initial && has_common_form;
+        let form = recent::Form { format: self.format, is_child, with_data };
         if is_common && recent::copy(event, form, &self.id, self.buffer.tail()) {
             self.item_count += 1;
             return;
@@ -428,7 +429,8 @@ impl EventEncoder {
             &values,
         );
         if is_common {
-            recent::keep(event, form, &self.id, &self.buffer.tail()[start..]);
+            let id_start = id_offset(self.format, event_name, event.kind);
+            recent::keep(event, form, id_start..id_start + self.id.len(), &self.buffer.tail()[start..]);
         }
     }
 
@@ -542,6 +544,15 @@ fn write_item(
         }
     }
     *item_count += 1;
+}
+
+/// The number of bytes that [`write_item`] writes before the id of an event.
+fn id_offset(format: EventFormat, event_name: &str, kind: EventKind) -> usize {
+    let before_id = match format {
+        EventFormat::EventStream => ["event: ", event_name, "\nid: "],
+        EventFormat::Lines | EventFormat::Document => [r#"{"type":""#, kind.as_str(), r#"","id":""#],
+    };
+    before_id.iter().map(|part| part.len()).sum()
 }
 
 #[cfg(test)]

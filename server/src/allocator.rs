@@ -16,7 +16,8 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 /// More than a process grows in a millisecond: the system has to clear each new page.
 const GROWTH_PER_MS: u64 = 2 << 20;
 
-/// How far below the limit freed memory is returned at once. The gaps are as large in a small server as in a large one.
+/// Once the resident memory is within this margin of the limit, freed memory goes back to the kernel at once. The
+/// margin is an absolute size, because the gaps between allocations depend on the traffic, not on the size of the tree.
 const MARGIN_BYTES: u64 = 128 << 20;
 
 /// Limits of the time between two looks at the resident memory.

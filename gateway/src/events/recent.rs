@@ -48,19 +48,17 @@ pub(super) fn copy(event: &Event, form: Form, id: &[u8], out: &mut Vec<u8>) -> b
     })
 }
 
-pub(super) fn keep(event: &Event, form: Form, id: &[u8], text: &[u8]) {
-    // Only names precede the id.
-    if text.len() <= TEXT_BYTES_MAX
-        && let Some(at) = text.windows(2).position(|start| start == b"0x")
-    {
-        // The data is a part of a message, which would stay in memory.
-        let data = event.data.as_deref().map(Bytes::copy_from_slice);
-        let previous_data = event.previous_data.as_deref().map(Bytes::copy_from_slice);
-        let own = Event { data, previous_data, ..event.clone() };
-        RECENT.with_borrow_mut(|recent| {
-            recent[slot(event, form)] = Some(Encoded { event: own, form, text: text.into(), id: at..at + id.len() })
-        });
+/// Keeps the text of an event. `id` is the place of the id in the text.
+pub(super) fn keep(event: &Event, form: Form, id: Range<usize>, text: &[u8]) {
+    if text.len() > TEXT_BYTES_MAX {
+        return;
     }
+    // The data is a part of a message, which would stay in memory.
+    let data = event.data.as_deref().map(Bytes::copy_from_slice);
+    let previous_data = event.previous_data.as_deref().map(Bytes::copy_from_slice);
+    let own = Event { data, previous_data, ..event.clone() };
+    let encoded = Encoded { event: own, form, text: text.into(), id };
+    RECENT.with_borrow_mut(|recent| recent[slot(event, form)] = Some(encoded));
 }
 
 fn slot(event: &Event, form: Form) -> usize {

@@ -209,6 +209,23 @@ fn encoder_with(format: EventFormat, is_in_initial_state: bool) -> EventEncoder 
 }
 
 #[test]
+fn streams_that_share_an_event_have_their_own_ids() {
+    let change = event(0x1_0000_0007, 0, EventKind::Changed, "/0x");
+    for format in [EventFormat::EventStream, EventFormat::Lines] {
+        let encode = |timeline| {
+            let mut encoder = EventEncoder::new(vec![watch("/0x", WatchKind::Node)], format, &Config::default());
+            encoder.timeline = timeline;
+            encoder.push_event(0, &change, true);
+            encoder.take().map(Message::into_bytes)
+        };
+        // Each thread keeps its own recent events.
+        let unshared = std::thread::scope(|scope| scope.spawn(|| encode(Some(7))).join().unwrap());
+        assert_ne!(encode(None), unshared);
+        assert_eq!(encode(Some(7)), unshared);
+    }
+}
+
+#[test]
 fn json_lines_have_type_and_id() {
     let mut encoder = encoder_with(EventFormat::Lines, false);
     encoder.push(0, WatchEvent::Created { zxid: 0x10 });

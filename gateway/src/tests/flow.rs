@@ -92,7 +92,7 @@ async fn tenant_does_not_wait_for_the_readers_of_another() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn thin_upload_waits_for_a_stalled_one_and_finishes() {
+async fn low_bandwidth_upload_waits_for_a_stalled_one_and_finishes() {
     let fake = znode_server();
     let gateway = router(fake.builder(), tight());
     let put = |body| send(&gateway, znode("PUT").header("content-length", BYTES), body);
@@ -131,7 +131,7 @@ async fn read_events(config: Config, values: Vec<Bytes>) -> (FakeServer, Body) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn thin_reader_keeps_its_source() {
+async fn low_bandwidth_reader_keeps_its_source() {
     let (fake, _body) = read_events(tight(), vec![data()]).await;
     assert_eq!(fake.open_watch_streams(), 1);
 }

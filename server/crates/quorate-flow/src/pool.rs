@@ -71,9 +71,9 @@ impl<P> Pool<P> {
         }
     }
 
-    /// Reports that the process refuses a download or a subscriber, for lack of memory or of permits. Existing readers
-    /// hold those outside of the pool. So the next scan of the accounts evicts the readers that have been silent for
-    /// the read timeout.
+    /// Reports that admission control has refused a download or a subscriber, for lack of memory or of permits. The
+    /// pool may have room all the same, because existing readers hold that memory and those permits outside of it. To
+    /// free some, the next scan of the accounts evicts the readers that have been silent for the read timeout.
     pub fn report_refusal(&mut self) {
         self.has_refused = true;
     }

@@ -100,7 +100,8 @@ impl Requests {
         Ok(message)
     }
 
-    /// Prepares the response of a unary call, with the account that its request may have opened.
+    /// Prepares the response of a unary call for sending. A large request has opened an account in the pool of flow
+    /// control, and its response is charged to the same account.
     pub(super) fn prepare(&mut self, response: impl ResponseMessage) -> Outbound {
         match &mut self.source {
             Source::Network(requests) => Outbound::Network(requests.link.encode(response)),

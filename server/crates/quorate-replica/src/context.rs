@@ -1,7 +1,6 @@
 //! `Context`: what all components share: the time, agreement, the replicated state, and the delivery of answers.
 //!
-//! A component owns its state, gets the context as an argument, and uses no other component. [`crate::Replica`]
-//! composes them.
+//! A component owns its state, and gets the context as an argument. [`crate::Replica`] composes the components.
 
 use alloc::format;
 

@@ -4,8 +4,9 @@
 //! [`Replica::step`] handles one [`Input`] at a given time, and appends the resulting [`Effects`]. The driver calls it
 //! in production, and the simulator in tests. A *turn* is a batch of steps that ends with [`Replica::flush`].
 //!
-//! The replica is composed of components. A component owns its state and uses no other component. It works with the
-//! shared `context`, which also collects the work for other components.
+//! The replica is composed of components. A component owns its state, and keeps no reference to another component. It
+//! works with the shared `context`, which also collects the work for other components. If a method needs a second
+//! component, [`Replica`] passes it as an argument.
 //!
 //! | file | contents |
 //! | --- | --- |

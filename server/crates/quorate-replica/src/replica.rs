@@ -1,8 +1,8 @@
 //! `Replica`: the deterministic part of one server, composed of its components.
 //!
-//! A component owns its state and changes no other component. It works with the shared [`Context`], which also collects
-//! the work for other components; `Replica::settle` handles that work until none is left. `requests` passes client
-//! requests to the components, and `outputs` the outputs of agreement. `backlog` has the work that takes several turns.
+//! The components work with the shared [`Context`], which also collects the work for other components;
+//! `Replica::settle` handles that work until none is left. `requests` passes client requests to the components, and
+//! `outputs` the outputs of agreement. `backlog` has the work that takes several turns.
 
 mod backlog;
 mod queries;

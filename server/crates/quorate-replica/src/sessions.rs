@@ -56,7 +56,8 @@ pub(crate) struct Sessions {
     ends: Ends,
     /// On a learner: sessions with requests since the last report to the leader.
     touched: BTreeSet<SessionId>,
-    /// When a session was first [excused](Sessions::excuse) since its last request.
+    /// The start of each session's grace period. While this server does not read a client's requests, it
+    /// [extends](Sessions::excuse) the session for at most one timeout. The next request ends the grace period.
     excused_since_ms: BTreeMap<SessionId, u64>,
     /// Sessions with a request that came after the proposal of their expiry, each with a zxid that includes the proposal.
     expiring: BTreeMap<SessionId, Zxid>,

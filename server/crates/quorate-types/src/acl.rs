@@ -62,8 +62,8 @@ pub enum SubtreeEntry {
     Protected,
     /// Beside `Protected`: the descendants keep their ACLs.
     Unchanged,
-    /// In a create: inside a protected subtree, the znode gets the ACL of its parent instead of the other entries,
-    /// limited to the permissions of this entry.
+    /// In a create: if the new znode is inside a protected subtree, the request's other ACL entries are ignored. The
+    /// znode gets a copy of its parent's ACL instead, in which each entry keeps only the permissions of this entry.
     Inherit,
     /// In a create: the parent's later sequence numbers are above the ten digits at the end of the name.
     Numbered,

@@ -157,9 +157,9 @@ impl Local {
         })
     }
 
-    /// Whether `other` is the announcement of a server that has the history from before this server's forced recovery,
-    /// and has not overruled that recovery. Such a server stays out of elections, and so does not count against this
-    /// one.
+    /// Whether the server that announces `other` waits for the operator because of this server's forced recovery. It
+    /// does so if it still has the history from before the recovery, and has not overruled the recovery. While it
+    /// waits, it takes no part in elections, so it cannot form a quorum against this server.
     pub(crate) fn is_deferred_to_by(&self, other: &Provenance) -> bool {
         other.knows_recoveries
             && self.provenance.recovered_from(other).is_some()

@@ -29,7 +29,8 @@ impl JoinAttempts {
         self.failed = Some(FailedJoins { leader, attempts, cause });
         let pause_ms = match cause {
             JoinFailure::Removed => timing.init_limit_ms,
-            // The timeout was the pause, and grows with each failure.
+            // Waiting for the timeout has already delayed the next attempt. The timeout grows with each failure, so it
+            // serves as the backoff.
             JoinFailure::TimedOut => 0,
             JoinFailure::Disconnected
             | JoinFailure::BadRecord { .. }
