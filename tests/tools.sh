@@ -26,7 +26,7 @@ declare -A remedies=(
 )
 
 # The tests of real processes that need each tool, as a pattern for their names.
-languages='clients_of_all_languages|::libraries::|::misfortunes::'
+languages='clients_of_all_languages|::libraries::|::fault_scenarios::'
 programs='^clients::(vectors|cut_downloads|slow_clients)::(strict_)?'
 # shellcheck disable=SC2034
 declare -A tests_that_need=(
@@ -45,7 +45,7 @@ declare -A tests_that_need=(
 )
 tests_that_need[namespaces]+='|::(full_disk|small_volumes|libraries|namespaces)::'
 tests_that_need[namespaces]+='|::(slow_links|partial_partitions|vanished_hosts)::|trouble::full_disk|_on_hosts_|process_1'
-tests_that_need[namespaces]+='|::(recovery|recoveries|stray_disks)::'
+tests_that_need[namespaces]+='|::(recovery|recoveries|foreign_disks)::'
 
 probe() {
     case "$1" in

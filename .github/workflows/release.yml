@@ -46,7 +46,7 @@ jobs:
       fail-fast: false
       matrix:
         part: [seeds, model, fuzzers, mutations, process-mutations, integrations, library-packages, strict, updates,
-               takeovers, loads, networks, misfortunes, arm64, packages]
+               takeovers, loads, networks, fault-scenarios, arm64, packages]
     env:
       PART: ${{ matrix.part }}
       CARGO_TARGET_DIR: target

@@ -9,7 +9,7 @@ mod contender {
     pub(super) mod consumer;
 }
 mod cut_downloads;
-mod misfortunes;
+mod fault_scenarios;
 mod program;
 mod reports;
 mod rust_proxies;

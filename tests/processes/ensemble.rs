@@ -6,6 +6,7 @@ mod disk_faults;
 mod events;
 mod failover;
 mod figures;
+mod foreign_disks;
 mod gateways;
 mod libraries;
 mod lost_disks;
@@ -21,7 +22,6 @@ mod slow_disks;
 mod slow_links;
 mod snapshots;
 mod storm;
-mod stray_disks;
 mod synchronization;
 mod wiped_disks;
 

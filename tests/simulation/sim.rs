@@ -29,7 +29,7 @@
 //! | `client_links` | the network between clients and servers: latency, cuts, late requests |
 //! | `faults` | fault injection |
 //! | `flips` | bits that flip in the memory of a server, and its repair |
-//! | `strays` | disks from another founding under the same name |
+//! | `foreign_disks` | disks from another founding under the same name |
 //! | `bad_servers` | scripted runs with these two faults |
 //! | `offline` | what an operator does to the disk of a stopped server, such as `quorate recover` |
 //! | `recoveries` | scripted runs in which a recovered server meets the old members |
@@ -62,6 +62,7 @@ mod decisions;
 mod driver;
 mod faults;
 mod flips;
+mod foreign_disks;
 mod invariants;
 #[cfg(quorate_mutations)]
 mod mutations;
@@ -78,7 +79,6 @@ mod restorer;
 mod resumption;
 mod server;
 mod slow_disks;
-mod strays;
 mod swarm;
 mod takeover;
 mod transfer;
@@ -152,11 +152,11 @@ const REQUIRED_EVENTS: &[&str] = &[
     "unsound x leading",
     "outvoted x leading",
     "outvoted x following",
-    "stray disk x leading",
-    "stray disk x following",
-    "stray disks ahead",
-    "stray disks behind",
-    "strays halted",
+    "foreign disk x leading",
+    "foreign disk x following",
+    "foreign disks ahead",
+    "foreign disks behind",
+    "foreign servers halted",
     "recovered x leading",
     "recovered x following",
     "recoveries overruled",

@@ -1,4 +1,4 @@
-"""Starts that wait. `tests/processes/clients/misfortunes.rs` has the failures that come later."""
+"""Starts that wait. `tests/processes/clients/fault_scenarios.rs` has the failures that come later."""
 
 import pytest
 from waits import eventually

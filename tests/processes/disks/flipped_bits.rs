@@ -93,7 +93,7 @@ async fn two_members_with_covered_damage_vote_and_send_a_snapshot() {
 }
 
 #[tokio::test]
-async fn strict_single_server_mends_ten_megabytes_of_log() {
+async fn strict_single_server_repairs_ten_megabytes_of_log() {
     let mut server = Server::start_with(ServerOptions { arguments: arguments(), ..ServerOptions::default() });
     for _ in 0..20 {
         client(&server).set("/large", vec![b'x'; 500_000]).upsert().await.unwrap();
@@ -109,7 +109,7 @@ async fn strict_single_server_mends_ten_megabytes_of_log() {
 }
 
 #[tokio::test]
-async fn all_members_mend_their_logs_at_once() {
+async fn all_members_repair_their_logs_at_once() {
     let mut ensemble = start_ensemble().await;
     create(ensemble.server(1), &PATHS).await;
     let mut segments = Vec::new();

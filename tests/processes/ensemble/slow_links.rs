@@ -194,7 +194,7 @@ async fn strict_repeated_standstills_soon_cause_no_more_elections() {
 }
 
 #[tokio::test]
-async fn strict_leader_with_a_thin_link_gives_way() {
+async fn strict_leader_with_a_low_bandwidth_link_gives_way() {
     let Some(queue) = enter_own_network([100, 1_000].map(Duration::from_millis).into(), 2) else { return };
     let wan = Arc::new(Wan::new(3, Link::LAN));
     let ensemble = Ensemble::start_with(options_on(&wan));

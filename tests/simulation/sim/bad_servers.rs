@@ -1,4 +1,4 @@
-//! One bad server costs only that server: scripted runs with stray disks and flipped bits. Clients work all the time,
+//! One bad server costs only that server: scripted runs with foreign disks and flipped bits. Clients work all the time,
 //! and each run ends with all checks of `quiescence`.
 
 use std::collections::BTreeSet;
@@ -22,8 +22,8 @@ use super::{failure_summary, number_from_env};
 
 /// Each scenario gets its own seeds from 0 on, whose remainders choose its variant.
 const SCENARIOS: &[fn(u64) -> World] = &[
-    stray_in_each_order,
-    stray_that_reaches_one_member,
+    foreign_server_in_each_order,
+    foreign_server_that_reaches_one_member,
     replaced_first_marker,
     restore_without_a_member,
     flip_in_memory,
@@ -38,7 +38,7 @@ const SCENARIOS: &[fn(u64) -> World] = &[
     futile_repair,
     flip_with_damaged_files,
     unconfirmed_mismatch,
-    stray_without_id,
+    foreign_server_without_id,
     member_without_id,
     backup_during_dispute,
     flip_in_cached_record,
@@ -156,43 +156,47 @@ impl World {
         assert!(is_reported, "AlarmTruth: no status shows that states differ");
     }
 
-    fn expect_refusal_of(&mut self, stray: Id) {
+    fn expect_refusal_of(&mut self, foreign: Id) {
         self.expect_write(ELECTION_MS);
         self.expect_no_election(|world| world.advance_by(ELECTION_MS * 1000));
-        assert!(self.count_of("strays halted") > 0, "StrayApart: the stray server does not halt: {:#?}", self.states());
-        let is_named = |id| self.status_of(id).foreign_members == [stray.server_id()];
-        assert!(self.running_ids().into_iter().any(is_named), "AlarmTruth: no status names the stray server");
+        assert!(
+            self.count_of("foreign servers halted") > 0,
+            "ForeignApart: the foreign server does not halt: {:#?}",
+            self.states()
+        );
+        let is_named = |id| self.status_of(id).foreign_members == [foreign.server_id()];
+        assert!(self.running_ids().into_iter().any(is_named), "AlarmTruth: no status names the foreign server");
     }
 }
 
 /// Two servers found an ensemble anew while the third is off. Later all three start.
-fn stray_in_each_order(seed: u64) -> World {
-    start_with_stray(seed, |_, _| ())
+fn foreign_server_in_each_order(seed: u64) -> World {
+    start_with_foreign_server(seed, |_, _| ())
 }
 
 /// The same, with a disk of a release that has no incarnation ids.
-fn stray_without_id(seed: u64) -> World {
-    start_with_stray(seed, World::drop_incarnation_id)
+fn foreign_server_without_id(seed: u64) -> World {
+    start_with_foreign_server(seed, World::drop_incarnation_id)
 }
 
-fn start_with_stray(seed: u64, change_disk: fn(&mut World, Id)) -> World {
+fn start_with_foreign_server(seed: u64, change_disk: fn(&mut World, Id)) -> World {
     let order = ORDERS[seed as usize % 6].map(Id);
     let was_single = seed / 6 % 2 == 1;
-    let stray = if was_single { Id(0) } else { Id(2) };
+    let foreign = if was_single { Id(0) } else { Id(2) };
     let mut world = World::unfounded(seed);
-    world.server(stray).is_retired = true;
+    world.server(foreign).is_retired = true;
     world.advance_by(1_000_000);
     world.expect_write(ELECTION_MS);
     world.running_ids().into_iter().for_each(|id| world.crash(id));
-    world.give_stray_disk(stray, was_single);
-    change_disk(&mut world, stray);
-    world.server(stray).is_retired = false;
+    world.give_foreign_disk(foreign, was_single);
+    change_disk(&mut world, foreign);
+    world.server(foreign).is_retired = false;
     for id in order {
         world.start(id);
         let pause_us = world.rngs.faults.below(ELECTION_MS * 1000);
         world.advance_by(pause_us);
     }
-    world.expect_refusal_of(stray);
+    world.expect_refusal_of(foreign);
     world
 }
 
@@ -214,24 +218,28 @@ fn member_without_id(seed: u64) -> World {
     world
 }
 
-/// The stray server sees no quorum against it, and keeps running. Its vote must not keep the others from electing.
-fn stray_that_reaches_one_member(seed: u64) -> World {
+/// The foreign server sees no quorum against it, and keeps running. Its vote must not keep the others from electing.
+fn foreign_server_that_reaches_one_member(seed: u64) -> World {
     let mut world = World::with_key(seed, 3, |_| ());
-    let [stray, unreached] = [seed, seed + 1].map(|places| world.after_leader(places));
+    let [foreign, unreached] = [seed, seed + 1].map(|places| world.after_leader(places));
     world.ids().into_iter().for_each(|id| world.crash(id));
-    world.give_stray_disk(stray, false);
-    world.network.block_both_ways(stray, unreached);
+    world.give_foreign_disk(foreign, false);
+    world.network.block_both_ways(foreign, unreached);
     // A server that has just started would not vote yet.
-    world.start(stray);
+    world.start(foreign);
     world.advance_by(ELECTION_MS * 1000);
     world.ids().into_iter().for_each(|id| world.start(id));
     for _ in 0..3_000 {
         world.advance_by(100);
-        assert_eq!(world.status_of(stray).role, Role::Looking, "StrayApart: a stray server takes part in an election");
+        assert_eq!(
+            world.status_of(foreign).role,
+            Role::Looking,
+            "ForeignApart: a foreign server takes part in an election"
+        );
     }
     world.expect_write(ELECTION_MS);
     world.heal();
-    world.expect_refusal_of(stray);
+    world.expect_refusal_of(foreign);
     world
 }
 
@@ -250,7 +258,7 @@ fn replaced_first_marker(seed: u64) -> World {
     world
 }
 
-/// A restore changes the timeline. The member that has missed it still belongs, and a stray one still does not.
+/// A restore changes the timeline. The member that has missed it still belongs, and a foreign one still does not.
 fn restore_without_a_member(seed: u64) -> World {
     let mut world = World::with_key(seed, 3, |swarm| {
         (swarm.restores.every_ms, swarm.restores.foreign) = (500, [0, 1_000_000][seed as usize % 2]);
@@ -268,7 +276,7 @@ fn restore_without_a_member(seed: u64) -> World {
     world.start(absent);
     world.wait_for("the return of a member", LIMIT_MS, World::has_converged);
     world.crash(absent);
-    world.give_stray_disk(absent, false);
+    world.give_foreign_disk(absent, false);
     world.start(absent);
     world.expect_refusal_of(absent);
     world

@@ -205,7 +205,7 @@ impl World {
         match halted {
             Halted::Corrupt if is_in_digest == Some(false) => self.repair_from_files(id),
             Halted::Outvoted if is_in_digest == Some(true) => self.repair_from_others(id),
-            Halted::Agreement(halt) if self.is_stray(id) => self.on_stray_halted(id, halt),
+            Halted::Agreement(halt) if self.is_foreign(id) => self.on_foreign_halted(id, halt),
             _ => panic!("Divergence: {} halts with {halted:?}", id.server_id()),
         }
     }

@@ -52,7 +52,7 @@ pub(crate) enum Fault {
     /// A bit of a value flips in memory.
     Flip,
     /// The server gets a disk from another incarnation.
-    Stray,
+    ForeignDisk,
     /// An operator runs `quorate recover` for the server.
     Recover,
     /// A bit flips in a record that the leader keeps for its learners.
@@ -86,7 +86,7 @@ impl World {
             Fault::Depose => self.swarm.depose_every_ms,
             Fault::Damage => self.swarm.damage_every_ms,
             Fault::Flip | Fault::FlipRecord => self.swarm.flip_every_ms,
-            Fault::Stray | Fault::Recover => self.swarm.stray_every_ms,
+            Fault::ForeignDisk | Fault::Recover => self.swarm.foreign_every_ms,
             Fault::Drain(_) | Fault::Rejoin(_) => 0,
         }
     }
@@ -111,7 +111,7 @@ impl World {
             Fault::Mesh,
             Fault::Hole,
             Fault::Flip,
-            Fault::Stray,
+            Fault::ForeignDisk,
             Fault::Recover,
             Fault::FlipRecord,
         ] {
@@ -174,7 +174,7 @@ impl World {
             Fault::Depose => self.depose(),
             Fault::Damage => self.damage_if_allowed(id),
             Fault::Flip => self.flip_if_allowed(id),
-            Fault::Stray => self.swap_disk_if_allowed(id),
+            Fault::ForeignDisk => self.swap_disk_if_allowed(id),
             Fault::Recover => self.run_recover_if_allowed(id),
             Fault::FlipRecord => {
                 let age = self.rngs.faults.below(8) as usize;
@@ -219,7 +219,7 @@ impl World {
     /// because the ensemble could not recover from more losses.
     pub(crate) fn may_lose_data(&self, id: Id) -> bool {
         let will_lose_data = |server: &Server| {
-            server.stray.is_some() || server.flipped.as_ref().is_some_and(|flipped| flipped.is_in_digest)
+            server.foreign_disk.is_some() || server.flipped.as_ref().is_some_and(|flipped| flipped.is_in_digest)
         };
         if self.servers.iter().any(will_lose_data) {
             return false;
@@ -288,7 +288,7 @@ impl World {
         }
         let server = self.server(id);
         (server.disk, server.completeness, server.has_undetected_damage) = (disk, completeness, false);
-        server.stray = None;
+        server.foreign_disk = None;
         self.checker.history.on_wipe(id);
     }
 

@@ -60,7 +60,7 @@ impl World {
     /// repair for futile.
     pub(crate) fn flip_if_allowed(&mut self, id: Id) {
         let has_flip = self.servers.iter().any(|server| server.flipped.is_some());
-        if has_flip || self.is_stray(id) || self.servers[id.0].repairs > 0 {
+        if has_flip || self.is_foreign(id) || self.servers[id.0].repairs > 0 {
             return;
         }
         let rng = &mut self.rngs.faults;
@@ -122,9 +122,9 @@ impl World {
         }
     }
 
-    /// Repair: once faults have stopped, each wrong state is replaced, and each stray server halts.
+    /// Repair: once faults have stopped, each wrong state is replaced, and each foreign server halts.
     pub(crate) fn await_repairs(&mut self) {
-        self.wait_for("the repair of wrong states, and the halt of stray servers", LIMIT_MS, |world| {
+        self.wait_for("the repair of wrong states, and the halt of foreign servers", LIMIT_MS, |world| {
             world.restart_needed_voters();
             world.choose_old_data();
             for id in world.ids() {
@@ -133,7 +133,7 @@ impl World {
                     world.crash_and_restart(id);
                 }
             }
-            let is_bad = |id: Id| !world.servers[id.0].is_retired && (world.is_wrong(id) || world.is_stray(id));
+            let is_bad = |id: Id| !world.servers[id.0].is_retired && (world.is_wrong(id) || world.is_foreign(id));
             !world.ids().into_iter().any(is_bad)
         });
         if self.servers.iter().any(|server| server.flipped.is_some()) {

@@ -27,10 +27,10 @@
 //! | Liveness, Stability, QuotaTruth | `quiescence` |
 //! | Progress, NoElection | `progress` |
 //! | TenantUsage | `tenants`, before the last sessions end and at the end |
-//! | Divergence | `driver`: only a server with a flipped bit or a stray disk halts, and only for that reason |
+//! | Divergence | `driver`: only a server with a flipped bit or a foreign disk halts, and only for that reason |
 //! | AlarmTruth | `alarms`, at every turn and at the end; `driver`, at every check of a file |
 //! | Repair | `flips`, `bad_servers`: a wrong state is replaced in bounded time, and only if that can help |
-//! | StrayApart | `strays`, at every turn of a server with a stray disk |
+//! | ForeignApart | `foreign_disks`, at every turn of a server with a foreign disk |
 //! | NoRollback, MajorityStays | `recoveries` |
 //! | Deterministic | `sim`: two runs of a seed are equal |
 //! | NoPanic | assertions in the servers, which end the run |

@@ -7,13 +7,13 @@ use quorate_tree::{CHUNK_BYTES_MAX, SnapshotDecoder, SnapshotEncoder, Tree};
 use quorate_types::{ClusterId, FrameKind, IncarnationId, Txn, Zxid};
 use quorate_zab::{Configs, Lineage};
 
+use super::foreign_disks::ForeignDisk;
 use super::server::Id;
-use super::strays::Stray;
 use super::world::{CLUSTER, Event, World};
 
 impl World {
     /// `quorate recover`, and the assignment to the configured member with which the next start begins. The checks
-    /// take the server for a stray one.
+    /// take the server for a foreign one.
     pub(crate) fn run_recover(&mut self, id: Id) {
         let disk = self.servers[id.0].disk.clone();
         let (fork, _) = self.read_newest_state(id);
@@ -23,7 +23,7 @@ impl World {
         fork.write(locked, ClusterId(cluster), IncarnationId(founding), Salt(salt), |_| ()).unwrap();
         let marker = assignment_marker(id.server_id());
         Storage::reassign(disk.clone(), &self.disk_options(), CLUSTER, id.server_id(), &marker).unwrap();
-        self.make_stray(id, disk, Stray::recovered(last));
+        self.make_foreign(id, disk, ForeignDisk::recovered(last));
     }
 
     /// The operator stops the server, runs `quorate set-aside`, and starts the server again.
@@ -40,7 +40,7 @@ impl World {
         };
         let id = Id::of(recovered.server);
         let was_retired = std::mem::take(&mut self.server(id).is_retired);
-        if self.is_stray(id) {
+        if self.is_foreign(id) {
             self.count("recoveries undone by the operator");
             self.set_aside(id);
         } else if was_retired {

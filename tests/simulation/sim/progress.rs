@@ -222,7 +222,7 @@ fn silent_quorum(seed: u64, rng: &mut Rng) -> World {
 }
 
 /// The followers find that they are better connected with each other than with their leader.
-fn thin_leader(seed: u64, rng: &mut Rng) -> World {
+fn low_bandwidth_leader(seed: u64, rng: &mut Rng) -> World {
     let mut world = World::serving(seed, [3, 5][rng.below(2) as usize], |_| ());
     let leader = world.leader().expect("the ensemble has formed");
     let followers: Vec<Id> = world.ids().into_iter().filter(|id| *id != leader).collect();
@@ -248,7 +248,7 @@ fn run(seed: u64) -> World {
         2 => standstills,
         3 => silence_after_stalls,
         4 if seed % 20 == 4 => silent_quorum,
-        4 => thin_leader,
+        4 => low_bandwidth_leader,
         5 => distant_failovers,
         _ => partial_partition,
     };

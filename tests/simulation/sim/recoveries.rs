@@ -13,10 +13,10 @@ use quorate_simulation::report;
 use quorate_types::{Acl, CreateMode, LocalOp, Path, WriteOp};
 
 use super::bad_servers::{ELECTION_MS, ORDERS};
+use super::foreign_disks::ForeignDisk;
 use super::quiescence::LIMIT_MS;
 use super::races::call;
 use super::server::Id;
-use super::strays::Stray;
 use super::world::World;
 use super::{failure_summary, number_from_env};
 
@@ -197,10 +197,10 @@ impl Trial {
     /// The last old member finds a majority with the recovered data before its turn, and halts.
     fn keep_recovered_data(mut self) {
         self.world.checker.knows_history = false;
-        self.world.server(self.recovered).stray = None;
+        self.world.server(self.recovered).foreign_disk = None;
         for id in &self.old {
             let last = self.world.status_of(*id).durable;
-            self.world.server(*id).stray = Some(Stray::old_member(last));
+            self.world.server(*id).foreign_disk = Some(ForeignDisk::old_member(last));
         }
         for index in 0..self.world.clients.len() {
             self.world.disconnect_client(index);

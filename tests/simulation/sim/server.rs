@@ -12,8 +12,8 @@ use quorate_zab::ConnectionId;
 use super::api::Api;
 use super::confirmations::Confirmations;
 use super::flips::Flipped;
+use super::foreign_disks::ForeignDisk;
 use super::invariants::sessions::ReportedTouches;
-use super::strays::Stray;
 
 /// Index of a server in `World::servers`. Its [`ServerId`] is greater by one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -55,8 +55,8 @@ pub(crate) struct Server {
     pub(crate) flipped_records: Vec<Zxid>,
     /// See [`quorate_replica::Config::repairs`].
     pub(crate) repairs: u32,
-    pub(crate) stray: Option<Stray>,
-    pub(crate) was_stray: bool,
+    pub(crate) foreign_disk: Option<ForeignDisk>,
+    pub(crate) was_foreign: bool,
     /// The server is not started again.
     pub(crate) is_retired: bool,
     /// The leader that the server follows, or the server itself if it leads. The default if there is no leader.

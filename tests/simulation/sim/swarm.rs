@@ -70,7 +70,7 @@ pub(crate) struct Swarm {
     pub(crate) flip_every_ms: u64,
     /// Bits flip before their values are hashed.
     pub(crate) flips_in_digest: bool,
-    pub(crate) stray_every_ms: u64,
+    pub(crate) foreign_every_ms: u64,
 }
 
 #[derive(Clone, Debug)]
@@ -232,7 +232,7 @@ impl Swarm {
             hash_salt: 0,
             flip_every_ms: 0,
             flips_in_digest: false,
-            stray_every_ms: 0,
+            foreign_every_ms: 0,
         }
     }
 
@@ -293,7 +293,7 @@ impl Swarm {
         self
     }
 
-    /// In some seeds, lets servers check themselves, bits flip, and stray disks turn up. Even a check changes the
+    /// In some seeds, lets servers check themselves, bits flip, and foreign disks turn up. Even a check changes the
     /// course of a run, so the generator is one that chooses no regression seed of another fault.
     pub(crate) fn with_bad_servers(mut self, seed: u64) -> Swarm {
         let rng = &mut Rng::new(seed ^ 0x0101_43f1);
@@ -308,9 +308,9 @@ impl Swarm {
                 (self.flips_in_digest, self.snapshot_records, self.disk.overcommitted) = (true, 100_000, 0);
                 (self.fill_every_ms, self.damage_every_ms, self.restores.every_ms) = (0, 0, 0);
             }
-            // The members stay the same, so that the stray server knows a quorum of them.
+            // The members stay the same, so that the foreign server knows a quorum of them.
             1 if !self.has_small_disks => {
-                self.stray_every_ms = pick(rng, &[1_000, 3_000]);
+                self.foreign_every_ms = pick(rng, &[1_000, 3_000]);
                 (self.administration.newcomers, self.administration.transfers) = (0, 1_000_000);
             }
             _ => {}

@@ -235,8 +235,8 @@ impl World {
         if let Some(halted) = effects.halted {
             return self.on_halted(id, halted);
         }
-        match &self.servers[id.0].stray {
-            Some(stray) => stray.check_turn(&status, &effects.disk),
+        match &self.servers[id.0].foreign_disk {
+            Some(foreign) => foreign.check_turn(&status, &effects.disk),
             None if self.checker.knows_history => self.check_turn(id, &status, &effects, now),
             None => {}
         }

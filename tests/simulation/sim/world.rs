@@ -264,7 +264,7 @@ impl World {
         &mut self.servers[id.0]
     }
 
-    /// The servers that run as a part of this ensemble, which a stray one does not.
+    /// The servers that run as a part of this ensemble, which a foreign one does not.
     pub(crate) fn running_ids(&self) -> Vec<Id> {
         self.ids().into_iter().filter(|id| self.is_running(*id) && self.is_checked(*id)).collect()
     }
@@ -440,8 +440,8 @@ fn make_server(id: Id, completeness: Completeness, swarm: &Swarm, rng: &mut Rng)
         was_flipped: false,
         flipped_records: Vec::new(),
         repairs: 0,
-        stray: None,
-        was_stray: false,
+        foreign_disk: None,
+        was_foreign: false,
         is_retired: false,
         led_by: ServerId::default(),
     }

@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn link_is_patient_for_a_while_after_a_false_alarm_but_not_after_an_outage() {
+    fn link_timeout_is_extended_for_a_while_after_a_false_alarm_but_not_after_an_outage() {
         let (route, began) = (Route::new(PEER, Timing::default()), Instant::now());
         let limit_after_silence = |from_ms, to_ms| {
             route.on_link_silent(began + ms(from_ms));

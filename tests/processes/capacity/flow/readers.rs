@@ -21,26 +21,26 @@ const STALL: Duration = Duration::from_secs(6);
 const UNSENT_BYTES_MAX: usize = 256 * 1024;
 
 #[tokio::test]
-async fn strict_thin_subscribers_get_a_large_change_at_the_pace_of_their_links() {
+async fn strict_low_bandwidth_subscribers_get_a_large_change_at_the_pace_of_their_links() {
     let full = vec![(60, &[Api::Http1][..]), (60, &[Api::Grpc]), (150, &[Api::Http1]), (150, Api::ALL)];
     for (count, apis) in sized(vec![(60, Api::ALL)], full) {
-        send_change_over_thin_links(count, apis).await;
+        send_change_over_low_bandwidth_links(count, apis).await;
     }
 }
 
 #[tokio::test]
 #[ignore = "needs an idle machine: tests/run --long strict"]
-async fn strict_thousand_thin_event_streams_get_a_large_change() {
-    send_change_over_thin_links(1_000, &[Api::Http1]).await;
+async fn strict_thousand_low_bandwidth_event_streams_get_a_large_change() {
+    send_change_over_low_bandwidth_links(1_000, &[Api::Http1]).await;
 }
 
 #[tokio::test]
 #[ignore = "needs an idle machine: tests/run --long strict"]
-async fn strict_thousand_thin_watches_get_a_large_change() {
-    send_change_over_thin_links(1_000, &[Api::Grpc]).await;
+async fn strict_thousand_low_bandwidth_watches_get_a_large_change() {
+    send_change_over_low_bandwidth_links(1_000, &[Api::Grpc]).await;
 }
 
-async fn send_change_over_thin_links(count: usize, apis: &[Api]) {
+async fn send_change_over_low_bandwidth_links(count: usize, apis: &[Api]) {
     let (name, mib) = (format!("{count} thin subscribers over {apis:?}"), sized(128, 256));
     let (server, value) = (start(mib, ""), text(LARGE_BYTES));
     let stage = Stage::new(&server, None).await;

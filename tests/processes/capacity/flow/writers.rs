@@ -58,7 +58,7 @@ async fn strict_writers_that_come_together_all_succeed() {
 }
 
 #[tokio::test]
-async fn strict_thin_writers_and_readers_finish_in_a_shortage() {
+async fn strict_low_bandwidth_writers_and_readers_finish_in_a_shortage() {
     let (name, server, value) = ("thin writers and readers", start(128, ""), text(LARGE_BYTES));
     let stage = Stage::new(&server, None).await;
     // Each transfer outlasts the time after which a client without progress is closed.

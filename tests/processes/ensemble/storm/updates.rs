@@ -47,7 +47,7 @@ async fn released_program(release: &'static str) -> PathBuf {
 
 #[tokio::test]
 #[ignore = "needs the released programs: tests/run --long updates"]
-async fn strict_rolling_update_from_the_first_release_works_with_leaders_of_both_versions() {
+async fn strict_rolling_upgrade_from_the_first_release_works_with_leaders_of_both_versions() {
     let storm = updating_storm("rolling update from 9f11184", FIRST_RELEASE).await;
     let update = async |ensemble, _| run_blocking(ensemble, update_all_from_first_release).await;
     check(&storm.run("all servers updated", update).await);
@@ -55,7 +55,7 @@ async fn strict_rolling_update_from_the_first_release_works_with_leaders_of_both
 
 #[tokio::test]
 #[ignore = "needs the released programs: tests/run --long updates"]
-async fn strict_rolling_update_from_the_second_release_works_with_leaders_of_both_versions() {
+async fn strict_rolling_upgrade_from_the_second_release_works_with_leaders_of_both_versions() {
     let storm = updating_storm("rolling update from 15481274", SECOND_RELEASE).await;
     let update = async |ensemble, _| run_blocking(ensemble, update_all_with_timeline).await;
     check(&storm.run("all servers updated", update).await);
@@ -63,7 +63,7 @@ async fn strict_rolling_update_from_the_second_release_works_with_leaders_of_bot
 
 #[tokio::test]
 #[ignore = "needs the released programs: tests/run --long updates"]
-async fn strict_rolling_update_from_the_third_release_works_with_leaders_of_both_versions() {
+async fn strict_rolling_upgrade_from_the_third_release_works_with_leaders_of_both_versions() {
     let storm = updating_storm("rolling update from eccdc6f0", THIRD_RELEASE).await;
     let update = async |ensemble, _| run_blocking(ensemble, update_all_with_timeline).await;
     check(&storm.run("all servers updated", update).await);
@@ -71,7 +71,7 @@ async fn strict_rolling_update_from_the_third_release_works_with_leaders_of_both
 
 #[tokio::test]
 #[ignore = "needs the released programs: tests/run --long updates"]
-async fn strict_rolling_update_from_the_fourth_release_works_with_leaders_of_both_versions() {
+async fn strict_rolling_upgrade_from_the_fourth_release_works_with_leaders_of_both_versions() {
     let storm = updating_storm("rolling update from 1bb3f034", FOURTH_RELEASE).await;
     let update = async |ensemble, _| run_blocking(ensemble, update_all_with_timeline).await;
     check(&storm.run("all servers updated", update).await);
@@ -79,7 +79,7 @@ async fn strict_rolling_update_from_the_fourth_release_works_with_leaders_of_bot
 
 #[tokio::test]
 #[ignore = "needs the released programs: tests/run --long updates"]
-async fn strict_rolling_update_from_the_fifth_release_works_with_leaders_of_both_versions() {
+async fn strict_rolling_upgrade_from_the_fifth_release_works_with_leaders_of_both_versions() {
     let storm = updating_storm("rolling update from 8d3bf350", FIFTH_RELEASE).await;
     let update = async |ensemble, _| run_blocking(ensemble, update_all_with_timeline).await;
     check(&storm.run("all servers updated", update).await);
@@ -87,7 +87,7 @@ async fn strict_rolling_update_from_the_fifth_release_works_with_leaders_of_both
 
 #[tokio::test]
 #[ignore = "needs the released programs: tests/run --long updates"]
-async fn strict_rolling_update_from_the_sixth_release_works_with_leaders_of_both_versions() {
+async fn strict_rolling_upgrade_from_the_sixth_release_works_with_leaders_of_both_versions() {
     let storm = updating_storm("rolling update from eadb1449", SIXTH_RELEASE).await;
     let update = async |ensemble, _| run_blocking(ensemble, update_all_with_timeline).await;
     check(&storm.run("all servers updated", update).await);
@@ -95,7 +95,7 @@ async fn strict_rolling_update_from_the_sixth_release_works_with_leaders_of_both
 
 #[tokio::test]
 #[ignore = "needs the released programs: tests/run --long updates"]
-async fn strict_rolling_update_from_the_seventh_release_works_with_leaders_of_both_versions() {
+async fn strict_rolling_upgrade_from_the_seventh_release_works_with_leaders_of_both_versions() {
     let storm = updating_storm("rolling update from fd90544b", SEVENTH_RELEASE).await;
     let update = async |ensemble, _| run_blocking(ensemble, update_all_with_timeline).await;
     check(&storm.run("all servers updated", update).await);
@@ -111,7 +111,7 @@ async fn strict_all_servers_go_back_to_the_seventh_release_and_are_updated_again
 
 #[tokio::test]
 #[ignore = "needs the released programs: tests/run --long updates"]
-async fn strict_rolling_update_with_authors_records_them_after_the_last_server() {
+async fn strict_rolling_upgrade_with_authors_records_them_after_the_last_server() {
     let storm = updating_storm("rolling update with authors", SIXTH_RELEASE).await;
     // Released programs ignore a variable that they do not know.
     let environment = vec![("QUORATE_RECORD_AUTHORS".to_owned(), "true".to_owned())];
@@ -163,7 +163,7 @@ async fn released_programs_import_the_export_of_a_tenant() {
 
 #[tokio::test]
 #[ignore = "needs the released programs: tests/run --long updates"]
-async fn member_that_missed_the_update_and_a_restore_joins() {
+async fn member_that_missed_the_upgrade_and_a_restore_joins() {
     let program = Some(released_program(FIFTH_RELEASE).await);
     for join in [Ensemble::update, Ensemble::restart] {
         let mut ensemble = Ensemble::start_with(EnsembleOptions { program: program.clone(), ..Default::default() });
@@ -191,7 +191,7 @@ async fn updating_storm(name: &'static str, release: &'static str) -> Storm {
 
 #[tokio::test]
 #[ignore = "needs the released programs: tests/run --long updates"]
-async fn updated_server_goes_back_to_its_release_with_the_same_data() {
+async fn upgraded_server_rolls_back_to_its_release_with_the_same_data() {
     for release in RELEASES {
         let (program, configuration) = (Some(released_program(release).await), Configuration::new());
         let start_released = |id: usize| {

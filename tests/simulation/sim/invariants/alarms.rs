@@ -16,11 +16,11 @@ pub(crate) fn check_turn(servers: &[Server], id: Id, status: &Status, snapshot_o
     }
     assert!(!status.has_unrepaired_files || server.was_damaged, "AlarmTruth: {id:?} takes sound files for damaged");
     for foreign in &status.foreign_members {
-        assert!(servers[Id::of(*foreign).0].was_stray, "AlarmTruth: {id:?} takes {foreign} for foreign");
+        assert!(servers[Id::of(*foreign).0].was_foreign, "AlarmTruth: {id:?} takes {foreign} for foreign");
     }
 }
 
-/// Unless links keep their order, the last notification from a server may be one of its time as a stray.
+/// Unless links keep their order, the last notification from a server may be one of its time as a foreign server.
 pub(crate) fn check_end(servers: &[Server], status: &Status, links_keep_order: bool) {
     let names_running = status.foreign_members.iter().any(|foreign| !servers[Id::of(*foreign).0].is_retired);
     let is_kept_out = status.failed_joins.is_some() || status.defers_to.is_some();

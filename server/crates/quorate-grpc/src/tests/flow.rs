@@ -77,7 +77,7 @@ async fn check_read(driver: &mut MockDriver, client: &Client, value: Bytes) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn thin_upload_finishes() {
+async fn low_bandwidth_upload_finishes() {
     let (mut driver, client) = MockDriver::remote().await;
     let chunks: Vec<_> = framing::encode(&create()).chunks(9_000).map(Bytes::copy_from_slice).collect();
     let frames = stream::iter(chunks).then(async |chunk| {
@@ -89,7 +89,7 @@ async fn thin_upload_finishes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn thin_reader_gets_the_value_itself() {
+async fn low_bandwidth_reader_gets_the_value_itself() {
     for content_type in ["application/grpc", "application/grpc-web"] {
         let ((mut driver, mut client), value) = (MockDriver::remote().await, large());
         let call = client.call(post(GET, content_type, framing::encode(&get())));
@@ -227,7 +227,7 @@ async fn small_replies_do_not_add_up_to_one_that_waits() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn relayed_tree_may_pause_for_as_long_as_a_thin_client_needs() {
+async fn relayed_tree_may_pause_for_as_long_as_a_low_bandwidth_client_needs() {
     let (mut driver, client) = MockDriver::remote().await;
     let mut request = tonic::Request::new(v1::StreamTreeRequest { path: "/a".into(), ..Default::default() });
     request.metadata_mut().insert("quorate-relayed", 1.into());

@@ -104,7 +104,7 @@ fn covered_damage_does_not_hide_the_loss_of_the_last_batch() {
 }
 
 #[test]
-fn running_server_finds_and_mends_each_flip_once() {
+fn running_server_finds_and_repairs_each_flip_once() {
     for (ending, snapshots) in [(".qlog", 3), (".qsnap", 3), ("meta", 2)] {
         let places = places(&sample(1).disk, ending);
         assert!(places.len() > 10, "{places:?}");
@@ -119,7 +119,7 @@ fn running_server_finds_and_mends_each_flip_once() {
 }
 
 #[test]
-fn unreadable_sector_is_mended() {
+fn unreadable_sector_is_repaired() {
     let mut server = sample(1);
     let (path, at) = find_in_log(&server.disk, "/n13").remove(0);
     server.disk.make_unreadable(&path, at as u64);

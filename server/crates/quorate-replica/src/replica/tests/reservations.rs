@@ -96,7 +96,7 @@ fn large_past_txn_waits_for_all_its_memory() {
 }
 
 #[test]
-fn session_is_excused_for_one_timeout_after_each_request() {
+fn session_has_a_grace_period_of_one_timeout_after_each_request() {
     let mut server = Server::new();
     server.open(1, Order::Fifo);
     let session = server.open_session(1, 1);

@@ -29,19 +29,19 @@ enum Source {
 }
 
 pub(super) struct Stage {
-    /// The present misfortune.
+    /// The present fault.
     pub(super) title: String,
     pub(super) beliefs: Beliefs,
     sources: Vec<Source>,
     lines: UnboundedSender<Line>,
     pub(super) ensemble: Ensemble,
     front: Front,
-    /// Refuses each call, whatever the misfortune. Java's program makes its first call there.
+    /// Refuses each call, whatever the fault. Java's program makes its first call there.
     warm_up_front: Front,
     issuer: Issuer,
     /// Has the key for the tokens of the consumers.
     signer: Issuer,
-    /// No misfortune of the consumers hits this client.
+    /// No fault of the consumers hits this client.
     pub(super) operator: Client,
     pub(super) truth: u64,
     /// Whether the libraries accept old data at the start, and require access.

@@ -1,5 +1,5 @@
 //! A server with the disk of an earlier ensemble of the same name. In each order of starts, the two others serve their
-//! own data, and the stray server keeps its data and says what to do. All data directories are mount points.
+//! own data, and the foreign server keeps its data and says what to do. All data directories are mount points.
 
 use std::path::PathBuf;
 
@@ -18,7 +18,7 @@ fn start_program(configuration: &Configuration, id: usize, program: Option<PathB
     Server::start_with(ServerOptions { program, ..configuration.options(id, &id.to_string(), arguments) })
 }
 
-/// Leaves `/key = new` on servers 1 and 2. The stray server has `old`, higher zxids, and not the start of its log.
+/// Leaves `/key = new` on servers 1 and 2. The foreign server has `old`, higher zxids, and not the start of its log.
 async fn found_twice(first_program: Option<PathBuf>) -> Configuration {
     let configuration = Configuration::on_mount_points();
     let mut old =
@@ -59,8 +59,8 @@ async fn check_starts(configuration: &Configuration, order: [usize; 3]) {
         }
     }
     servers.push(configuration.start(order[2]));
-    let mut stray = servers.remove(order.iter().position(|id| *id == STRAY).unwrap());
-    assert!(!stray.wait_for_exit().success());
+    let mut foreign = servers.remove(order.iter().position(|id| *id == STRAY).unwrap());
+    assert!(!foreign.wait_for_exit().success());
     for server in &servers {
         assert_eq!(read(&client_of(server), "/key").await.unwrap(), "new");
         client_of(server).set("/later", "written").upsert().await.unwrap();
@@ -73,35 +73,35 @@ async fn check_starts(configuration: &Configuration, order: [usize; 3]) {
         assert_eq!(servers[0].rest().metric("quorate_foreign_members").await, 1);
     }
 
-    let log = stray.log();
+    let log = foreign.log();
     let (_, advice) = log.split_once("to join without the data of this server").unwrap();
     assert!(advice.contains("another founding"), "{advice}");
-    set_aside_as_advised(advice, &stray.data_dir());
-    stray.restart();
-    assert_eq!(read(&client_of(&stray), "/key").await.unwrap(), "new");
-    let is_forgotten = async || !problems(&stray).await.contains("founding");
+    set_aside_as_advised(advice, &foreign.data_dir());
+    foreign.restart();
+    assert_eq!(read(&client_of(&foreign), "/key").await.unwrap(), "new");
+    let is_forgotten = async || !problems(&foreign).await.contains("founding");
     wait::until("the end of the problem", is_forgotten).await;
 
-    let old_data = stray.data_dir().join("set-aside-1");
+    let old_data = foreign.data_dir().join("set-aside-1");
     run("quorate recover --yes DATA_DIR", &old_data);
     let kept = Server::start_with(ServerOptions { data_dir: Some(old_data), ..ServerOptions::default() });
     assert_eq!(read(&client_of(&kept), "/key").await.unwrap(), "old");
 }
 
 #[tokio::test]
-async fn stray_server_that_starts_first_is_refused() {
+async fn foreign_server_that_starts_first_is_refused() {
     check([STRAY, 2, 1]).await;
     check([STRAY, 1, 2]).await;
 }
 
 #[tokio::test]
-async fn stray_server_that_starts_second_is_refused() {
+async fn foreign_server_that_starts_second_is_refused() {
     check([1, STRAY, 2]).await;
     check([2, STRAY, 1]).await;
 }
 
 #[tokio::test]
-async fn stray_server_that_starts_last_is_refused() {
+async fn foreign_server_that_starts_last_is_refused() {
     check([1, 2, STRAY]).await;
     check([2, 1, STRAY]).await;
 }
@@ -148,7 +148,7 @@ async fn disk_of_a_release_without_founding_ids_is_refused() {
 
 #[tokio::test]
 #[ignore = "needs a released program: tests/run --long updates"]
-async fn way_back_to_a_release_leaves_no_stray_disk() {
+async fn way_back_to_a_release_leaves_no_foreign_disk() {
     let earlier = released_binary("8d3bf350");
     let configuration = Configuration::on_mount_points();
     let mut servers = [1, 2, 3].map(|id| configuration.start(id));

@@ -201,7 +201,7 @@ async fn from_accepts_other_roles_where_the_watched_znode_decides() {
 }
 
 #[tokio::test]
-#[ignore = "needs a released program: tests/run --long misfortunes"]
+#[ignore = "needs a released program: tests/run --long fault-scenarios"]
 async fn ids_work_between_this_gateway_and_a_released_one() {
     let options = EnsembleOptions { program: Some(released_binary("8d3bf350")), ..EnsembleOptions::default() };
     let stage = Stage::start_with(0, options).await;

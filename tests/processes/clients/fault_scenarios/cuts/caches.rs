@@ -11,8 +11,8 @@ use serde_json::json;
 use super::Change::{self, *};
 use super::cutter::Cutter;
 use super::{Example, Stage};
-use crate::clients::misfortunes::beliefs::Belief;
-use crate::clients::misfortunes::front::Mode;
+use crate::clients::fault_scenarios::beliefs::Belief;
+use crate::clients::fault_scenarios::front::Mode;
 
 /// What a cache shows after each message: the start, three znodes, the end of the state, and a txn.
 const SHOWN: [&str; 6] = ["", "", "", "", "2", "4"];

@@ -1,6 +1,6 @@
-//! Misfortunes against the consumers of all libraries, of the command line and of the gateway, side by side.
+//! Fault scenarios for the consumers of all libraries, of the command line and of the gateway, side by side.
 //!
-//! The rule: a consumer shows the truth or has said that it may not, and it shows the truth again after the misfortune.
+//! The rule: a consumer shows the truth or has said that it may not, and it shows the truth again after the fault.
 //! Only a plain watch, and a waiter or holder of a lock, may end with an error instead. So may a start that is refused.
 
 mod beliefs;
@@ -25,7 +25,7 @@ use quorate_tests::harness::{EnsembleOptions, WAIT_MAX, released_binary, strict}
 use serde_json::json;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use self::Misfortune::*;
+use self::Fault::*;
 use self::beliefs::Belief;
 use self::front::Mode;
 use self::stage::Stage;
@@ -43,7 +43,7 @@ const AFTERMATH: Duration = Duration::from_secs(12);
 const CONSUMERS: &str = "jwt:test/me:cdrwa,jwt:test/leaked:cdrwa";
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Misfortune {
+enum Fault {
     ReplacedKey,
     ExpiredToken,
     RevokedToken,
@@ -64,12 +64,12 @@ enum Misfortune {
     InvalidValue,
 }
 
-const REFUSALS: [Misfortune; 7] =
+const REFUSALS: [Fault; 7] =
     [ReplacedKey, ExpiredToken, RevokedToken, WithdrawnScopes, TokenOfAnother, LockedOut, RemovedAccess];
-const DETOURS: [Misfortune; 5] = [WrongPort, WrongCertificate, ProxyWithoutRoute, ProxyDown, SilentProxy];
-const OUTAGES: [Misfortune; 3] = [CutOff, HangingServer, NoQuorum { seconds: 15 }];
+const DETOURS: [Fault; 5] = [WrongPort, WrongCertificate, ProxyWithoutRoute, ProxyDown, SilentProxy];
+const OUTAGES: [Fault; 3] = [CutOff, HangingServer, NoQuorum { seconds: 15 }];
 
-impl Misfortune {
+impl Fault {
     /// Returns the time within which all consumers have to be told, if they have to.
     async fn begin(self, stage: &mut Stage) -> Option<Duration> {
         stage.title = format!("{self:?}");
@@ -180,26 +180,26 @@ async fn within(what: &str, limit: Duration, step: impl Future<Output = ()>) {
     strict::at_most(what, began.elapsed(), limit);
 }
 
-fn options_for(misfortunes: &[Misfortune]) -> EnsembleOptions {
-    let has_silent_server = misfortunes.iter().any(|it| matches!(it, CutOff | HangingServer));
+fn options_for(faults: &[Fault]) -> EnsembleOptions {
+    let has_silent_server = faults.iter().any(|it| matches!(it, CutOff | HangingServer));
     EnsembleOptions { is_impatient: has_silent_server, ..EnsembleOptions::default() }
 }
 
-async fn check(instances: usize, program: Option<PathBuf>, misfortunes: &[Misfortune]) {
-    let mut stage = Stage::start_with(instances, EnsembleOptions { program, ..options_for(misfortunes) }).await;
+async fn check(instances: usize, program: Option<PathBuf>, faults: &[Fault]) {
+    let mut stage = Stage::start_with(instances, EnsembleOptions { program, ..options_for(faults) }).await;
     stage.start_programs().await;
     stage.start_consumers();
     stage.all_are_current().await;
-    for misfortune in misfortunes {
-        misfortune.strike(&mut stage).await;
+    for fault in faults {
+        fault.strike(&mut stage).await;
     }
 }
 
-async fn check_starts(misfortunes: impl IntoIterator<Item = Misfortune>) {
-    for misfortune in misfortunes {
-        let mut stage = Stage::start_with(1, options_for(&[misfortune])).await;
+async fn check_starts(faults: impl IntoIterator<Item = Fault>) {
+    for fault in faults {
+        let mut stage = Stage::start_with(1, options_for(&[fault])).await;
         let contenders = stage.create_locks().await;
-        let limit = misfortune.begin(&mut stage).await.unwrap();
+        let limit = fault.begin(&mut stage).await.unwrap();
         stage.title += " at the start";
         // Until then, the server may still accept the consumers.
         tokio::join!(stage.start_programs(), sleep(Duration::from_secs(6)));
@@ -208,13 +208,13 @@ async fn check_starts(misfortunes: impl IntoIterator<Item = Misfortune>) {
         let is_told = |it: &Belief| !it.is_current && it.has_reason(limit == TOLD_OF_SILENCE);
         let what = format!("a reason for {}", stage.title);
         within(&what, limit, stage.beliefs.wait(&what, is_told)).await;
-        let goes_on = |it: &Belief| misfortune != LockedOut || it.kind != "discovery" || !it.has_ended;
+        let goes_on = |it: &Belief| fault != LockedOut || it.kind != "discovery" || !it.has_ended;
         stage.beliefs.assert("a stale start", goes_on);
         stage.beliefs.assert("no lock", |it| !it.is_lock() || it.shows.is_empty());
         let names_port = |it: &Belief| it.kind != "leader" || it.owner == "gateway" || it.message.contains("HTTP API");
-        stage.beliefs.wait("a hint", |it| misfortune != WrongPort || names_port(it)).await;
-        misfortune.end(&mut stage);
-        within(&format!("current after {misfortune:?}"), CURRENT, stage.all_are_current()).await;
+        stage.beliefs.wait("a hint", |it| fault != WrongPort || names_port(it)).await;
+        fault.end(&mut stage);
+        within(&format!("current after {fault:?}"), CURRENT, stage.all_are_current()).await;
         stage.hand_locks_over().await;
         stage.queue_for_locks().await;
         stage.hand_locks_over().await;
@@ -257,10 +257,10 @@ async fn strict_consumers_are_current_or_told() {
 }
 
 #[tokio::test]
-#[ignore = "needs minutes: tests/run --long misfortunes"]
-async fn strict_consumers_outlast_all_misfortunes_in_any_order() {
+#[ignore = "needs minutes: tests/run --long fault-scenarios"]
+async fn strict_consumers_outlast_all_faults_in_any_order() {
     let seed = std::env::var("QUORATE_SEED").map_or(1, |seed| seed.parse().unwrap());
-    report::note(&format!("misfortunes: QUORATE_SEED={seed}"));
+    report::note(&format!("fault scenarios: QUORATE_SEED={seed}"));
     let (mut all, mut rng) =
         ([&REFUSALS[..], &DETOURS, &OUTAGES, &[RollingRestart, RestoredBackup, InvalidValue]].concat(), Rng::new(seed));
     all.sort_by_cached_key(|_| rng.next_u64());
@@ -268,38 +268,38 @@ async fn strict_consumers_outlast_all_misfortunes_in_any_order() {
 }
 
 #[tokio::test]
-#[ignore = "needs a released program: tests/run --long misfortunes"]
-async fn strict_consumers_of_released_servers_outlast_all_misfortunes() {
+#[ignore = "needs a released program: tests/run --long fault-scenarios"]
+async fn strict_consumers_of_released_servers_outlast_all_faults() {
     let all = [&REFUSALS[..], &DETOURS, &OUTAGES, &[RollingRestart, RestoredBackup]].concat();
     check(1, Some(released_binary("fd90544b")), &all).await;
 }
 
 #[tokio::test]
-#[ignore = "needs minutes: tests/run --long misfortunes"]
+#[ignore = "needs minutes: tests/run --long fault-scenarios"]
 async fn strict_ten_instances_of_each_library_stay_listed_through_outages() {
     check(10, None, &[4, 20, 60].map(|seconds| NoQuorum { seconds })).await;
 }
 
 #[tokio::test]
-#[ignore = "needs minutes: tests/run --long misfortunes"]
+#[ignore = "needs minutes: tests/run --long fault-scenarios"]
 async fn strict_consumers_that_start_without_access_say_so() {
     check_starts(REFUSALS).await;
 }
 
 #[tokio::test]
-#[ignore = "needs minutes: tests/run --long misfortunes"]
+#[ignore = "needs minutes: tests/run --long fault-scenarios"]
 async fn strict_consumers_that_start_behind_a_wrong_front_say_so() {
     check_starts(DETOURS).await;
 }
 
 #[tokio::test]
-#[ignore = "needs minutes: tests/run --long misfortunes"]
+#[ignore = "needs minutes: tests/run --long fault-scenarios"]
 async fn strict_consumers_that_start_in_an_outage_say_so() {
     check_starts(OUTAGES).await;
 }
 
 #[tokio::test]
-#[ignore = "needs minutes: tests/run --long misfortunes"]
+#[ignore = "needs minutes: tests/run --long fault-scenarios"]
 async fn refused_consumers_make_one_attempt_in_a_few_seconds() {
     let (mut stage, calls) = (Stage::start(1).await, Arc::default());
     stage.start_programs().await;
@@ -312,10 +312,7 @@ async fn refused_consumers_make_one_attempt_in_a_few_seconds() {
     calls.lock().unwrap().clear();
     sleep(Duration::from_secs(60)).await;
     let calls = calls.lock().unwrap().clone();
-    report::note(&format!(
-        "misfortunes: calls of {} refused consumers in a minute: {calls:?}",
-        stage.beliefs.all.len()
-    ));
+    report::note(&format!("faults: calls of {} refused consumers in a minute: {calls:?}", stage.beliefs.all.len()));
     // A registration also has a session.
     let callers: usize = stage.beliefs.all.iter().map(|belief| 1 + usize::from(belief.kind == "registration")).sum();
     assert!(calls.values().sum::<usize>() <= callers * 60 / 2, "{calls:?}");
@@ -331,6 +328,6 @@ async fn refused_consumers_make_one_attempt_in_a_few_seconds() {
         refusals.map(|line| line.split_once(' ').unwrap().1.parse::<usize>().unwrap()).sum::<usize>()
     };
     let refused = count_after(30).await.abs_diff(count_after(60).await);
-    report::note(&format!("misfortunes: calls of {callers} callers with an invalid token in a minute: {refused}"));
+    report::note(&format!("faults: calls of {callers} callers with an invalid token in a minute: {refused}"));
     assert!((callers..=callers * 60 / 2).contains(&refused), "{refused}");
 }

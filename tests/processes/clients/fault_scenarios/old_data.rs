@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::Misfortune::NoQuorum;
+use super::Fault::NoQuorum;
 use super::front::Mode;
 use super::stage::Stage;
 

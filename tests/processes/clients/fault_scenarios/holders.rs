@@ -114,7 +114,7 @@ async fn strict_silent_client_loses_its_lock_while_it_waits_for_another() {
 }
 
 #[tokio::test]
-#[ignore = "needs minutes: tests/run --long misfortunes"]
+#[ignore = "needs minutes: tests/run --long fault-scenarios"]
 async fn holders_keep_their_connection_to_a_proxy_that_lacks_a_server() {
     let mut ensemble = Ensemble::start();
     let leader = ensemble.leader().await;
@@ -130,7 +130,7 @@ async fn holders_keep_their_connection_to_a_proxy_that_lacks_a_server() {
 }
 
 #[tokio::test]
-#[ignore = "needs minutes: tests/run --long misfortunes"]
+#[ignore = "needs minutes: tests/run --long fault-scenarios"]
 async fn sessions_are_not_suspended_when_a_proxy_asks_for_a_new_connection() {
     let server = Server::start();
     let proxy = Proxy::start("envoy-draining", &[server.address("grpc")]);
@@ -141,7 +141,7 @@ async fn sessions_are_not_suspended_when_a_proxy_asks_for_a_new_connection() {
 }
 
 #[tokio::test]
-#[ignore = "needs minutes: tests/run --long misfortunes"]
+#[ignore = "needs minutes: tests/run --long fault-scenarios"]
 async fn holders_on_hosts_keep_their_locks_behind_each_file_for_proxies() {
     let files = vec!["nginx.conf", "envoy.yaml", "haproxy.cfg"];
     if !is_in_own_network() {
@@ -189,7 +189,7 @@ async fn holders_on_hosts_keep_their_locks_behind_each_file_for_proxies() {
 }
 
 #[tokio::test]
-#[ignore = "needs minutes: tests/run --long misfortunes"]
+#[ignore = "needs minutes: tests/run --long fault-scenarios"]
 async fn strict_holders_on_hosts_keep_their_locks_when_the_leader_falls_silent_after_stalls() {
     let Some((has_large_write, vanishes)) = enter_own_network(vec![(false, false), (true, false), (true, true)], 1)
     else {

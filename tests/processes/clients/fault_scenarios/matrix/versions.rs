@@ -38,7 +38,7 @@ impl Versions {
 
     /// The program of a client, without its addresses.
     pub(super) fn contender(&self, client: Client) -> Command {
-        let here = Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/misfortunes/matrix");
+        let here = Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/fault_scenarios/matrix");
         match client {
             Client::Rust => self.of_library("rust", &[]),
             Client::RustUnary => self.of_library("rust", &["--unary"]),
