@@ -96,6 +96,7 @@ fn with_client_runtime(run: impl FnOnce(&tokio::runtime::Runtime) -> ExitCode) -
             // Dropping the runtime would wait for the thread that reads the token file. This thread can block, because
             // the file can be a pipe.
             runtime.shutdown_background();
+            quorate_cli::die_if_interrupted(code);
             code
         }
         Err(error) => fail(EXIT_FAILURE, &anyhow::Error::new(error).context("cannot start the runtime")),

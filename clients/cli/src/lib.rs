@@ -54,7 +54,7 @@ pub use self::printer::Printer;
 pub use self::report::{print_message, report, report_usage};
 pub use self::run::{run, run_with};
 pub use self::shell::editor::{Complete, Editor, Input, MessagePrinter};
-pub use self::signals::{Signals, ignores_hangup};
+pub use self::signals::{Signals, die_if_interrupted, ignores_hangup};
 pub use self::state::{OfflineState, Znodes};
 pub use self::text::{escape_line, escape_lines};
 pub use quorate_json::{AuthorDocument, parse_rfc3339};

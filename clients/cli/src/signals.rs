@@ -3,6 +3,9 @@
 use std::fs;
 use std::future::poll_fn;
 use std::io;
+use std::process::ExitCode;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, LazyLock};
 use std::task::Poll;
 
 use rustix::process::Signal;
@@ -16,6 +19,9 @@ pub struct Signals(Vec<(Signal, Stream)>);
 
 const HANDLED: [Signal; 6] = [Signal::TERM, Signal::INT, Signal::HUP, Signal::QUIT, Signal::USR1, Signal::USR2];
 
+/// Whether this process has caught SIGINT.
+static IS_INTERRUPTED: LazyLock<Arc<AtomicBool>> = LazyLock::new(Arc::default);
+
 impl Signals {
     /// Begins to handle the signals.
     ///
@@ -27,6 +33,8 @@ impl Signals {
 
     /// Begins to handle the usual signals and these further ones.
     pub(crate) fn with(further: &[Signal]) -> io::Result<Signals> {
+        // The signal of a terminal can end a child, and thus the command, before the stream has been read.
+        signal_hook::flag::register(Signal::INT.as_raw(), Arc::clone(&IS_INTERRUPTED))?;
         // A handler would cancel `nohup`, for this program and for the commands that it starts.
         let ignores_hangup = ignores_hangup();
         let handled = HANDLED.into_iter().filter(|handled| *handled != Signal::HUP || !ignores_hangup);
@@ -54,6 +62,23 @@ impl Signals {
                 return signal;
             }
         }
+    }
+}
+
+/// For a command that has caught SIGINT without [`Signals`].
+pub(crate) fn record_interrupt() {
+    IS_INTERRUPTED.store(true, Ordering::Relaxed);
+}
+
+/// Dies of SIGINT if this process has caught that signal, and `code` says that it ends because of it.
+///
+/// A shell shows the code 130 either way. But after Ctrl-C, bash stops a script only if its command has died of the
+/// signal. Process 1 cannot die of it, and keeps its exit code.
+pub fn die_if_interrupted(code: ExitCode) {
+    let ends_by_interrupt = IS_INTERRUPTED.load(Ordering::Relaxed) && code == ExitCode::from(exit_code(Signal::INT));
+    if ends_by_interrupt && !rustix::process::getpid().is_init() {
+        // After an error, the exit code has to do.
+        let _ = signal_hook::low_level::emulate_default_handler(Signal::INT.as_raw());
     }
 }
 

@@ -1,5 +1,6 @@
 //! `lock` and `elect`: a command runs only while its lock or leadership is held, also when processes are killed.
 
+use std::os::unix::process::ExitStatusExt as _;
 use std::time::{Duration, Instant};
 
 use quorate_tests::harness::{Faults, Server, is_running, strict, wait};
@@ -201,6 +202,31 @@ fn signals_are_forwarded_to_the_command_and_its_children() {
     assert_eq!(running.next_line(), "ready");
     running.terminate();
     check_exit(running, 128 + 15, "");
+}
+
+/// A shell stops its script after Ctrl-C only if the command has died of SIGINT.
+#[test]
+fn interrupted_command_releases_its_lock_and_dies_of_the_signal() {
+    let server = Server::start();
+    let cli = Cli::of(&server);
+    let interrupt = |mut running: RunningCommand| {
+        running.signal("INT");
+        assert_eq!(running.child.wait().unwrap().signal(), Some(2));
+    };
+    let script = ["--exec", "--", "env", "--default-signal=INT", "sh", "-c", "echo ready; exec sleep 600"];
+    for command in ["lock", "elect", "register", "watch"] {
+        let mut running = cli.start(&[&[command, "/a"][..], &script].concat());
+        assert_eq!(running.next_line(), "ready");
+        if command == "lock" {
+            let mut waiting = cli.start(&["lock", "/a"]);
+            waiting.wait_for_message("waiting for the lock");
+            interrupt(waiting);
+        }
+        interrupt(running);
+        assert_eq!(cli.run_ok(&["getEphemerals"]), "");
+        cli.run(&["delete", "/a"]);
+    }
+    cli.run_failing(&["lock", "/a", "--exec", "--", "sh", "-c", "exit 130"], 130, "");
 }
 
 #[test]

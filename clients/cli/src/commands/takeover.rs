@@ -103,6 +103,7 @@ impl Takeover {
             // The handler is set before the request is sent.
             biased;
             Ok(()) = tokio::signal::ctrl_c(), if self.show.is_none() => {
+                signals::record_interrupt();
                 let message = Some(INTERRUPTED.to_owned());
                 return Err(Failure::Ended { code: signals::exit_code(Signal::INT), message });
             }

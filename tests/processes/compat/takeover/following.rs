@@ -225,7 +225,7 @@ async fn clients_that_could_reconnect_to_zookeeper_stand_in_the_way() {
     send_signal(rehearsal.id().unwrap(), "INT");
     let interrupted = rehearsal.wait_with_output().await.unwrap();
     send_signal(leader, "CONT");
-    assert_eq!(interrupted.status.code(), Some(130));
+    assert_eq!(std::os::unix::process::ExitStatusExt::signal(&interrupted.status), Some(2));
     assert!(String::from_utf8_lossy(&interrupted.stderr).contains("the servers finish a step"), "{interrupted:?}");
 
     // A session that has left its relay looks like one that its client has given up.
