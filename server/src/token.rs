@@ -2,7 +2,7 @@
 //! needs a server.
 
 use std::collections::BTreeMap;
-use std::io::{self, Read};
+use std::io::{self, IsTerminal, Read};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -49,7 +49,8 @@ a token that the servers would refuse is an error.";
 const INSPECT_EXAMPLES: &str = "\
 Examples:
   quorate token inspect < me.token
-  echo \"$QUORATE_TOKEN\" | quorate token inspect --auth auth.toml";
+  quorate token inspect --auth auth.toml < me.token
+  quorate token inspect                    at a terminal: your own token";
 
 const REVOKE_EXAMPLES: &str = "\
 Examples:
@@ -220,10 +221,10 @@ struct RevokedDocument {
 pub(crate) async fn run(Command::Token(command): Command, global: Global) -> ExitCode {
     // In these commands, --tenant names the tenant of the tokens, not that of the caller.
     let global = Global { tenant: None, ..global };
-    quorate_cli::run_with(global, async |client, printer| match command {
+    quorate_cli::run_with(global.clone(), async |client, printer| match command {
         Token::Keygen(keygen) => keygen.run(printer),
         Token::Mint(mint) => mint.run(printer).await,
-        Token::Inspect(inspect) => inspect.run(printer).await,
+        Token::Inspect(inspect) => inspect.run(&global, printer).await,
         Token::Revoke(revoke) => revoke.run(client, printer).await,
     })
     .await
@@ -266,8 +267,8 @@ impl Mint {
 }
 
 impl Inspect {
-    async fn run(self, printer: &mut Printer) -> Result<(), Failure> {
-        let token = read_token()?;
+    async fn run(self, global: &Global, printer: &mut Printer) -> Result<(), Failure> {
+        let token = read_token(global)?;
         let content = auth::inspect(&token).map_err(Failure::Other)?;
         let verified = match &self.auth {
             None => Ok(None),
@@ -312,7 +313,14 @@ impl Revoke {
     }
 }
 
-fn read_token() -> Result<String, Failure> {
+/// Reads the token from standard input. At a terminal, takes the user's own token if there is one.
+fn read_token(global: &Global) -> Result<String, Failure> {
+    if io::stdin().is_terminal() {
+        if let Some(("jwt", token)) = global.read_credentials()? {
+            return Ok(token);
+        }
+        print_message("Paste a token, then press Enter and Ctrl-D.");
+    }
     let read = quorate_text::to_string(io::stdin().lock().take(INPUT_BYTES_MAX));
     let text = read.map_err(|error| Failure::io("cannot read standard input", &error))?;
     Ok(text.trim().to_owned())

@@ -91,3 +91,12 @@ fn history_says_when_authors_are_off() {
     assert!(!check(it.run("history /a"), 0, "`record_authors`").contains("author"));
     assert!(!it.ok("log dump data").contains(" by "));
 }
+
+#[test]
+fn token_inspect_at_a_terminal_takes_the_own_token_or_asks_for_one() {
+    let server = Server::start();
+    let shown = Terminal::with_token(&server, &AuthFiles::create(), "ann").show("token inspect");
+    assert!(shown.contains(r#""sub": "ann""#), "{shown}");
+    let shown = Terminal::of(&server).show("token inspect");
+    assert!(shown.contains("Paste a token"), "{shown}");
+}

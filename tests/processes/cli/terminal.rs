@@ -72,14 +72,24 @@ impl Terminal {
         })
     }
 
-    /// Runs a command on a terminal, and answers its question with the result of `answer`. The returned `stderr` has
-    /// all that the terminal has shown.
-    pub(super) fn ask(&self, line: &str, answer: impl FnOnce() -> &'static str) -> CommandOutput {
+    /// Runs a command on a terminal that sends it no input, and returns all that the terminal has shown.
+    pub(super) fn show(&self, line: &str) -> String {
+        String::from_utf8(self.on_terminal(line).stdin(Stdio::null()).output().unwrap().stdout).unwrap()
+    }
+
+    fn on_terminal(&self, line: &str) -> Command {
         let mut script = Command::new("script");
         remove_settings(&mut script);
         script.args(["-qec", &format!("'{}' {line}", server_binary().display()), "/dev/null"]);
         script.env("QUORATE_SERVER", &self.cli.servers).env("QUORATE_TOKEN", &self.token);
-        let mut child = script.current_dir(&self.dir).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        script.current_dir(&self.dir);
+        script
+    }
+
+    /// Runs a command on a terminal, and answers its question with the result of `answer`. The returned `stderr` has
+    /// all that the terminal has shown.
+    pub(super) fn ask(&self, line: &str, answer: impl FnOnce() -> &'static str) -> CommandOutput {
+        let mut child = self.on_terminal(line).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         let mut screen = child.stdout.take().unwrap();
         let mut shown = Vec::new();
         while !shown.ends_with(b"[y/N] ") {
