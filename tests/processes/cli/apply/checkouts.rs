@@ -261,3 +261,13 @@ fn export_prunes_everything_only_if_its_top_was_empty() {
         assert_eq!(it.run("apply empty --prune", 0, ""), "delete /app/mistake\n");
     }
 }
+
+#[test]
+fn settings_count_in_a_checkout_of_another_user() {
+    let it = Project::new();
+    it.write("config/host", "x").write("config/a.KEY", "x").write(".gitignore", "*.key\n");
+    output_of(&it, "git init -q; git config core.ignoreCase true");
+    let mut command = it.command("apply config --to /app -n --gitignore");
+    command.env("GIT_TEST_ASSUME_DIFFERENT_OWNER", "1");
+    assert_eq!(check(run_to_end(command, b""), 0, "dry run"), "create /app\ncreate /app/host\n");
+}
