@@ -182,6 +182,27 @@ async fn upstream_keeps_its_mode_and_owner_and_has_only_addresses() {
     shell.run(&is_still_secret).await;
 }
 
+/// The script is on the same page.
+#[tokio::test]
+async fn environment_has_the_exact_values_of_a_subtree() {
+    let (_, section) = include_str!("../../../../docs/using/sidecar.md").split_once("## Pass a subtree").unwrap();
+    let script = section.split_once("```sh\n").unwrap().1.split_once("```").unwrap().0;
+    let server = Server::start();
+    let rest = server.rest();
+    let shell = Shell::new(server.address("http"));
+    let quorate = format!(r#"exec '{}' --server {} "$@""#, server_binary().display(), server.address("grpc"));
+    shell.define("quorate", &quorate);
+    shell.define("web", r#"printf '%s' "${APP_DB_HOST_1-unset}" > seen"#);
+    let attempt = format!("({script}) || echo refused > seen");
+    shell.run(&attempt).await;
+    assert_eq!(shell.read("seen"), "refused\n");
+    for value in ["", "a'b\"c $(exit 1) `x` \\ *\n\nü\n", "a\0b"] {
+        rest.put("/v1/znodes/config/web/db/host-1?parents=true", value.as_bytes()).await.unwrap();
+        shell.run(&attempt).await;
+        assert_eq!(shell.read("seen"), if value.contains('\0') { "refused\n" } else { value });
+    }
+}
+
 #[tokio::test]
 async fn jobs_get_the_exact_bytes_of_their_tasks() {
     let [add, work] = scripts("Work through a queue");
