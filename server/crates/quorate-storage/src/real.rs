@@ -61,7 +61,7 @@ impl RealDisk {
         std::fs::create_dir_all(path)?;
         // The name of a new directory is durable once its parent is synced.
         for dir in missing.into_iter().rev() {
-            File::open(parent_of(dir))?.sync_all()?;
+            sync_directory_at(parent_of(dir))?;
         }
         let disk = RealDisk::open_existing(path, OFlags::RDWR)?;
         disk.disable_copy_on_write()?;
@@ -234,7 +234,7 @@ impl Disk for RealDisk {
     }
 
     fn sync_opened_dir(&self, dir: &File) -> io::Result<()> {
-        if self.is_durable { dir.sync_all() } else { Ok(()) }
+        if self.is_durable { sync_directory(dir) } else { Ok(()) }
     }
 
     fn free_bytes(&self) -> io::Result<u64> {
@@ -276,6 +276,23 @@ fn set_nocow_flag(directory: &OwnedFd) {
 
 fn is_missing(dir: &Path) -> bool {
     !dir.as_os_str().is_empty() && matches!(dir.try_exists(), Ok(false))
+}
+
+/// Syncs the directory at `path`. An error names it.
+fn sync_directory_at(path: &Path) -> io::Result<()> {
+    let synced = File::open(path).and_then(|dir| sync_directory(&dir));
+    synced.map_err(|error| io::Error::new(error.kind(), format!("cannot sync {}: {error}", path.display())))
+}
+
+fn sync_directory(dir: &File) -> io::Result<()> {
+    dir.sync_all().map_err(|error| match rustix::io::Errno::from_io_error(&error) {
+        Some(rustix::io::Errno::INVAL | rustix::io::Errno::NOTSUP) => {
+            let advice = "this file system cannot sync directories, like some shared folders of virtual machines and \
+                          containers. Put the data on a local disk or a volume";
+            io::Error::new(error.kind(), format!("{error}: {advice}"))
+        }
+        _ => error,
+    })
 }
 
 /// The directory that holds the name of `dir`; for a relative name without a parent, the working directory.
@@ -439,6 +456,16 @@ mod tests {
         assert!(!disk.is_in_place().unwrap(), "moved");
         std::fs::create_dir(&path).unwrap();
         assert!(!disk.is_in_place().unwrap(), "replaced");
+    }
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn directory_that_cannot_be_synced_is_named_with_the_likely_cause() {
+        let error = sync_directory_at(Path::new("/proc")).unwrap_err().to_string();
+        assert!(
+            error.starts_with("cannot sync /proc: Invalid argument") && error.contains("shared folders"),
+            "{error}"
+        );
     }
 
     #[test]
