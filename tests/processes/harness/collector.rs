@@ -111,6 +111,12 @@ struct ScopeSpans {
 }
 
 impl Span {
+    /// The description of the span's error; `None` unless its status is an error.
+    #[must_use]
+    pub fn error(&self) -> Option<&str> {
+        self.status.as_ref().map(|status| status.message.as_str()).filter(|message| !message.is_empty())
+    }
+
     /// The attributes as text, by name.
     #[must_use]
     pub fn attributes(&self) -> BTreeMap<&str, String> {

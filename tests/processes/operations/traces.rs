@@ -80,12 +80,29 @@ async fn trace_of_an_http_request_includes_the_commit() {
     assert_eq!(http.attributes()["http.route"], "/v1/znodes/{*path}");
     assert_eq!(call.attributes()["rpc.method"], "quorate.v1.ZnodeService/SetData");
     assert_eq!(served.attributes()["rpc.system.name"], "grpc");
+    assert_eq!(served.attributes()["rpc.status_code"], "OK");
     assert_eq!(served.attributes()["zxid"], "0x100000003");
     let stages: Vec<&str> = served.events.iter().map(|event| &*event.name).collect();
     assert_eq!(stages, ["proposed", "durable", "committed", "applied"]);
     assert!(served.events.is_sorted_by_key(|event| event.time_ns), "{served:?}");
     let duration_ns = served.start_ns..=served.end_ns;
     assert!(served.events.iter().all(|event| duration_ns.contains(&event.time_ns)), "{served:?}");
+}
+
+#[tokio::test]
+async fn missing_znode_is_no_error_of_the_server() {
+    let files = AuthFiles::create();
+    let (collector, server, _gateway) = start(&files).await;
+    let request = reqwest::Client::new().get(format!("http://{}/v1/znodes/missing", server.address("http")));
+    let request = request.header("traceparent", format!("00-{TRACE_ID}-{PARENT_SPAN_ID}-01"));
+    assert_eq!(request.bearer_auth(files.mint("--subject me")).send().await.unwrap().status(), 404);
+    let spans = wait_for_spans(&collector, 3).await;
+    let served = spans.iter().find(|span| span.name == "get").unwrap();
+    assert_eq!(served.error(), None);
+    assert_eq!(served.attributes()["rpc.status_code"], "NOT_FOUND");
+    assert_eq!(served.attributes()["reason"], "NO_NODE");
+    let call = spans.iter().find(|span| span.name == "Get").unwrap();
+    assert_eq!(call.error(), Some("NO_NODE"));
 }
 
 #[tokio::test]

@@ -5,7 +5,7 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use quorate_types::{Response, Zxid};
+use quorate_types::{Code, Error, Response, Zxid};
 
 use crate::telemetry::stage_times::{StageTimes, are_spans_recorded};
 
@@ -33,6 +33,32 @@ const RPCS: [(&str, &str); 14] = [
     ("sync", "quorate.v1.ZnodeService/Sync"),
 ];
 
+/// The names of gRPC's status codes, by their numbers.
+const STATUS_CODES: [&str; 17] = [
+    "OK",
+    "CANCELLED",
+    "UNKNOWN",
+    "INVALID_ARGUMENT",
+    "DEADLINE_EXCEEDED",
+    "NOT_FOUND",
+    "ALREADY_EXISTS",
+    "PERMISSION_DENIED",
+    "RESOURCE_EXHAUSTED",
+    "FAILED_PRECONDITION",
+    "ABORTED",
+    "OUT_OF_RANGE",
+    "UNIMPLEMENTED",
+    "INTERNAL",
+    "UNAVAILABLE",
+    "DATA_LOSS",
+    "UNAUTHENTICATED",
+];
+
+/// The status codes that make a server's span an error, by OpenTelemetry's conventions. With the others, the server has
+/// done its job.
+const SERVER_ERRORS: [&str; 6] =
+    ["UNKNOWN", "DEADLINE_EXCEEDED", "UNIMPLEMENTED", "INTERNAL", "UNAVAILABLE", "DATA_LOSS"];
+
 #[derive(Debug)]
 pub struct Span {
     /// `traceparent` of the caller.
@@ -51,13 +77,18 @@ impl Span {
     /// Logs the span, and when the txn `zxid` reached each stage on this server.
     pub fn end(self, api: &'static str, op: &'static str, zxid: Zxid, response: &Response, times: &StageTimes) {
         let Span { parent, began } = self;
-        let failed = response.as_ref().err().map(|error| error.code().reason());
+        let code = response.as_ref().err().map(Error::code);
+        let reason = code.map(Code::reason);
+        let status_code = STATUS_CODES[usize::from(code.map_or(0, Code::grpc))];
+        let error_type = SERVER_ERRORS.contains(&status_code).then_some(status_code);
+        let failed = error_type.and(reason);
         let [proposed, durable, committed, applied] = times.of_txn(began, zxid).map(|at| at.map(nanoseconds));
         // Users' trace queries depend on the attribute name `door`.
         tracing::trace!(
             target: "quorate::span",
             span = op, kind = "server", parent, began_ns = nanoseconds(began), failed, door = api, %zxid,
-            rpc.system.name = "grpc", rpc.method = rpc(api, op),
+            rpc.system.name = "grpc", rpc.method = rpc(api, op), rpc.status_code = status_code,
+            "error.type" = error_type, reason,
             proposed_at_ns = proposed, durable_at_ns = durable, committed_at_ns = committed, applied_at_ns = applied,
         );
     }
