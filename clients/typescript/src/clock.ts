@@ -10,13 +10,16 @@ const RESUME_DELAY_MAX_MS = 1_000;
 /** The precision of `uptime` on some systems. */
 const UPTIME_PRECISION_MS = 1_000;
 
+/** Deno refuses `uptime` without `--allow-sys`. */
+const uptimeMs = canReadUptime() ? () => uptime() * 1_000 : uptimeByWallClock();
+
 /** Uptime of the machine when `performance.now()` was 0. */
-const uptimeAtStartMs = uptime() * 1_000 - performance.now();
+const uptimeAtStartMs = uptimeMs() - performance.now();
 
 /** Returns the present time in ms. Compare it only with other times of this clock. */
 export function now(): number {
   const monotonic = performance.now();
-  const suspendedMs = uptime() * 1_000 - monotonic - uptimeAtStartMs;
+  const suspendedMs = uptimeMs() - monotonic - uptimeAtStartMs;
   return suspendedMs > UPTIME_PRECISION_MS ? monotonic + suspendedMs : monotonic;
 }
 
@@ -25,4 +28,25 @@ export async function sleepUntil(time: number, signal: AbortSignal): Promise<voi
   for (let remaining = time - now(); remaining > 0; remaining = time - now()) {
     await sleep(Math.min(remaining, RESUME_DELAY_MAX_MS), signal);
   }
+}
+
+function canReadUptime(): boolean {
+  try {
+    uptime();
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** Returns a clock that counts each forward jump of the wall clock as a suspension. That errs on the safe side. */
+function uptimeByWallClock(): () => number {
+  let lastOffsetMs = Date.now() - performance.now();
+  let suspendedMs = 0;
+  return () => {
+    const offsetMs = Date.now() - performance.now();
+    if (offsetMs - lastOffsetMs > UPTIME_PRECISION_MS) suspendedMs += offsetMs - lastOffsetMs;
+    lastOffsetMs = offsetMs;
+    return performance.now() + suspendedMs;
+  };
 }

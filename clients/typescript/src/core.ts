@@ -46,7 +46,9 @@ export class Core {
 
   constructor(addresses: string | readonly string[], options: ClientOptions, platform: Platform) {
     const { dial, openWatch, hasTls, limitWithoutTls } = platform;
-    const { timeoutMs = TIMEOUT_MS, failFast = false, token, tenant, logger } = options;
+    const { timeoutMs = TIMEOUT_MS, failFast = false, token, tenant } = options;
+    // In JavaScript, `null` is a common way to say "none".
+    const logger = options.logger ?? undefined;
     const parsed = [addresses]
       .flat()
       .flatMap((text) => text.split(",").map((address) => parseAddress(address, hasTls)));

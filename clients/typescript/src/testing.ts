@@ -81,7 +81,9 @@ export async function startServer(
     else context?.after(stop);
     if (options.setEnv) setEnv(addresses.grpc);
     // A server that nobody stops must not keep the tests running.
-    for (const handle of [child, ...pipes]) handle.unref();
+    child.unref();
+    // In Bun, not all pipes are sockets.
+    for (const pipe of pipes as Partial<Socket>[]) pipe.unref?.();
     return { addresses, client, endSessions: () => endSessions(client), stop, [Symbol.asyncDispose]: stop };
   } catch (error) {
     kill();

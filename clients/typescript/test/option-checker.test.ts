@@ -58,3 +58,9 @@ test("known options and undefined ones get no warning", async () => {
   await assert.rejects(client.transaction([{ check: "/a", absent: true }]));
   assert.deepEqual(warnings, []);
 });
+
+test("a logger of null stands for the default one", (context) => {
+  const warn = context.mock.method(console, "warn", () => undefined);
+  new Client("127.0.0.1:1", { logger: null, colour: true } as never).close();
+  assert.match(String(warn.mock.calls[0]?.arguments[0]), /colour/);
+});

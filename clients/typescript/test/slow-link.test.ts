@@ -86,10 +86,19 @@ class Link {
     while (readBytes < bytes) {
       await this.pass(2 * STEP_MS);
       assert.ok(stream.writable, `the client has ended the stream after ${readBytes} bytes`);
-      const chunk = stream.read() as Buffer | null;
-      readBytes += chunk?.length ?? 0;
+      readBytes += readBuffered(stream);
     }
   }
+}
+
+/** Reads all that has arrived, and returns its length. In Node.js 26, one `read` returns only the first chunk. */
+function readBuffered(stream: ServerHttp2Stream): number {
+  const arrivedBytes = stream.readableLength;
+  let readBytes = 0;
+  do {
+    readBytes += (stream.read() as Buffer | null)?.length ?? 0;
+  } while (readBytes < arrivedBytes);
+  return readBytes;
 }
 
 async function start(context: TestContext) {
