@@ -2,7 +2,7 @@
 //! needs a server.
 
 use std::collections::BTreeMap;
-use std::io::{self, IsTerminal, Read};
+use std::io::{self, BufRead, IsTerminal, Read};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -315,13 +315,15 @@ impl Revoke {
 
 /// Reads the token from standard input. At a terminal, takes the user's own token if there is one.
 fn read_token(global: &Global) -> Result<String, Failure> {
-    if io::stdin().is_terminal() {
-        if let Some(("jwt", token)) = global.read_credentials()? {
-            return Ok(token);
-        }
-        print_message("Paste a token, then press Enter and Ctrl-D.");
-    }
-    let read = quorate_text::to_string(io::stdin().lock().take(INPUT_BYTES_MAX));
+    let input = io::stdin().lock();
+    let read = if !input.is_terminal() {
+        quorate_text::to_string(input.take(INPUT_BYTES_MAX))
+    } else if let Some(("jwt", token)) = global.read_credentials()? {
+        Ok(token)
+    } else {
+        print_message("Paste a token, and press Enter.");
+        input.lines().next().unwrap_or_else(|| Ok(String::new()))
+    };
     let text = read.map_err(|error| Failure::io("cannot read standard input", &error))?;
     Ok(text.trim().to_owned())
 }

@@ -95,8 +95,9 @@ fn history_says_when_authors_are_off() {
 #[test]
 fn token_inspect_at_a_terminal_takes_the_own_token_or_asks_for_one() {
     let server = Server::start();
-    let shown = Terminal::with_token(&server, &AuthFiles::create(), "ann").show("token inspect");
+    let ann = Terminal::with_token(&server, &AuthFiles::create(), "ann");
+    let shown = ann.show("token inspect", "");
     assert!(shown.contains(r#""sub": "ann""#), "{shown}");
-    let shown = Terminal::of(&server).show("token inspect");
-    assert!(shown.contains("Paste a token"), "{shown}");
+    let shown = Terminal::of(&server).show("token inspect", &ann.token);
+    assert!(shown.contains("Paste a token") && shown.contains(r#""sub": "ann""#), "{shown}");
 }

@@ -223,7 +223,7 @@ fn interrupted_command_releases_its_lock_and_dies_of_the_signal() {
             interrupt(waiting);
         }
         interrupt(running);
-        assert_eq!(cli.run_ok(&["getEphemerals"]), "");
+        assert_eq!(cli.run_ok(&["getEphemerals", "--all"]), "");
         cli.run(&["delete", "/a"]);
     }
     cli.run_failing(&["lock", "/a", "--exec", "--", "sh", "-c", "exit 130"], 130, "");

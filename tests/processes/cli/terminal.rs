@@ -72,9 +72,9 @@ impl Terminal {
         })
     }
 
-    /// Runs a command on a terminal that sends it no input, and returns all that the terminal has shown.
-    pub(super) fn show(&self, line: &str) -> String {
-        String::from_utf8(self.on_terminal(line).stdin(Stdio::null()).output().unwrap().stdout).unwrap()
+    /// Runs a command on a terminal, types a line ahead, and returns all that the terminal has shown.
+    pub(super) fn show(&self, line: &str, typed: &str) -> String {
+        run_to_end(self.on_terminal(line), format!("{typed}\n").as_bytes()).stdout
     }
 
     fn on_terminal(&self, line: &str) -> Command {

@@ -95,7 +95,10 @@ async fn missing_znode_is_no_error_of_the_server() {
     let (collector, server, _gateway) = start(&files).await;
     let request = reqwest::Client::new().get(format!("http://{}/v1/znodes/missing", server.address("http")));
     let request = request.header("traceparent", format!("00-{TRACE_ID}-{PARENT_SPAN_ID}-01"));
-    assert_eq!(request.bearer_auth(files.mint("--subject me")).send().await.unwrap().status(), 404);
+    assert_eq!(
+        request.bearer_auth(files.mint("--subject me --scope znode:read,cluster:read")).send().await.unwrap().status(),
+        404
+    );
     let spans = wait_for_spans(&collector, 3).await;
     let served = spans.iter().find(|span| span.name == "get").unwrap();
     assert_eq!(served.error(), None);
