@@ -9,7 +9,7 @@ import limits
 import pytest
 import server_log
 from ensemble import Ensemble
-from fake_server import FakeServer
+from fake_server import THREAD_NAME, FakeServer
 from raw_server import RawServer
 
 from quorate_client import keep_alives, session, session_state
@@ -40,11 +40,15 @@ def long_limits():
 
 @pytest.fixture
 def caplog(caplog):
-    """Ignores the tasks of earlier tests' clients, which can log a moment after `close` has returned."""
+    """Ignores the tasks of earlier tests' clients, which can log a moment after `close` has returned.
+
+    Also ignores fake servers: gRPC logs an error whenever a handler returns without a reply, as `hang` does.
+    """
     earlier = {thread for thread in threading.enumerate() if thread.name == "quorate"}
 
     def is_of_this_test(record):
-        return threading.current_thread() not in earlier
+        thread = threading.current_thread()
+        return thread not in earlier and not thread.name.startswith(THREAD_NAME)
 
     caplog.handler.addFilter(is_of_this_test)
     yield caplog

@@ -9,6 +9,7 @@ from quorate_client import messages
 from quorate_client.transport import status_details
 
 HEADER = {"cluster_id": 7, "server_id": 1, "role": "ROLE_LEADING", "epoch": 1, "zxid": 100}
+THREAD_NAME = "fake-server"
 
 
 def reply_class(method):
@@ -91,7 +92,7 @@ class FakeServer(grpc.GenericRpcHandler):
         """For each Channel, its messages after the probe."""
         handlers = {messages.CHANNEL: self.serve_channel, **handlers}
         self._handlers = {method.path: (method, handler) for method, handler in handlers.items() if handler}
-        self._server = grpc.server(ThreadPoolExecutor(max_workers=threads))
+        self._server = grpc.server(ThreadPoolExecutor(max_workers=threads, thread_name_prefix=THREAD_NAME))
         self._server.add_generic_rpc_handlers((self,))
         if credentials is None:
             self.port = self._server.add_insecure_port(f"{host}:0")

@@ -171,11 +171,15 @@ async fn strict_idle_server_finds_a_flipped_bit_in_ten_megabytes() {
         // The worst moment is just after the first check.
         tokio::time::sleep(Duration::from_secs(5)).await;
     }
-    let memory_bytes = server.rest().metric("quorate_state_memory_bytes").await;
+    // Until the next tick, the gauge can lack the last megabyte, which is a tenth of this state.
+    let memory_bytes = async || server.rest().metric("quorate_state_memory_bytes").await;
+    wait::until("a measurement of all values", async || memory_bytes().await >= 10_000_000).await;
+    let before = memory_bytes().await;
     flip_bit(&[server.pid()], VALUE);
     let flipped = Instant::now();
     wait_for_repair(&server.rest()).await;
     strict::at_most("time until a flipped bit is repaired", flipped.elapsed(), FOUND_MAX);
     assert_eq!(read(&client, "/key").await.unwrap(), VALUE);
-    assert!(server.rest().metric("quorate_state_memory_bytes").await.abs_diff(memory_bytes) < memory_bytes / 10);
+    let after = memory_bytes().await;
+    assert!(after.abs_diff(before) < before / 10, "{before} bytes before the repair, and {after} after it");
 }
