@@ -32,7 +32,7 @@ pub(super) fn stat(stat: &Stat) -> String {
 /// Formats milliseconds since the Unix epoch like Java's `Date`: `Mon Dec 21 18:53:07 UTC 2026`.
 fn date(milliseconds: i64, zone: &TimeZone) -> String {
     let time = Timestamp::from_millisecond(milliseconds).unwrap_or_default();
-    time.to_zoned(zone.clone()).strftime("%a %b %d %H:%M:%S %Z %Y").to_string()
+    time.to_zoned_datetime(zone.clone()).strftime("%a %b %d %H:%M:%S %Z %Y").to_string()
 }
 
 /// Formats names as `[a, b]`.
