@@ -53,7 +53,7 @@ impl Du {
 
 fn table(top: &str, SubtreeSize { total, biggest, .. }: &SubtreeSize) -> Table {
     let mut table = Table::new();
-    table.load_preset(presets::NOTHING).set_header(["memory", "share", "data", "znodes", "path", "mostly in"]);
+    table.load_style(presets::NOTHING).set_header(["memory", "share", "data", "znodes", "path", "mostly in"]);
     let mut add = |size: &Size, path: &str, mostly_in: &str| {
         let share = format!("{:.0} %", 100.0 * size.memory_bytes as f64 / total.memory_bytes as f64);
         let (memory, data) = (size::format(size.memory_bytes), size::format(size.data_bytes));

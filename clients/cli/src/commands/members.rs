@@ -87,7 +87,7 @@ pub(crate) fn print_table(
 fn table(members: &[MemberDocument<'_>], low_disks: &[u32]) -> Table {
     let mut table = Table::new();
     let header = ["server", "role", "votes", "epoch", "zxid", "behind", "lag", "latency", "address"];
-    table.load_preset(presets::NOTHING).set_header(header);
+    table.load_style(presets::NOTHING).set_header(header);
     let number = |number: Option<u64>| number.map_or_else(|| "-".to_owned(), |number| number.to_string());
     for member in members {
         table.add_row([

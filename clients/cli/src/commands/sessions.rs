@@ -93,7 +93,7 @@ fn print_one(session: &ListedSession, printer: &mut Printer) -> Result<(), Failu
 fn print_table(sessions: &[ListedSession], printer: &mut Printer) -> Result<(), Failure> {
     let mut table = Table::new();
     let header = ["session", "client", "api", "server", "caller", "tenant", "age", "expires in", "ephemerals"];
-    table.load_preset(presets::NOTHING).set_header(header);
+    table.load_style(presets::NOTHING).set_header(header);
     let or_dash = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
     for session in sessions {
         let client = session.client.as_ref();

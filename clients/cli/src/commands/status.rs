@@ -181,7 +181,7 @@ fn clock_ahead_ms(server_ms: u64, began: Instant) -> i64 {
 
 fn table(status: &StatusDocument<'_>) -> Table {
     let mut table = Table::new();
-    table.load_preset(presets::NOTHING);
+    table.load_style(presets::NOTHING);
     let leader = match status.leader_id {
         Some(id) if id == status.server_id => "this server".to_owned(),
         Some(id) => format!("server {id}"),
@@ -257,7 +257,7 @@ fn side_by_side(servers: &[ServerDocument<'_>]) -> Table {
         }),
     ];
     let mut table = Table::new();
-    table.load_preset(presets::NOTHING);
+    table.load_style(presets::NOTHING);
     let mut add = |name: &str, cell: &dyn Fn(&ServerDocument<'_>) -> String| {
         table.add_row(std::iter::once(name.to_owned()).chain(servers.iter().map(cell)));
     };

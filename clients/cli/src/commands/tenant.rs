@@ -292,7 +292,7 @@ async fn list(client: &Client, printer: &mut Printer) -> Result<(), Failure> {
 /// Returns a table with a row for each tenant.
 fn overview(tenants: &[Tenant]) -> Table {
     let mut table = Table::new();
-    table.load_preset(presets::NOTHING).set_header(["tenant", "state", "znodes", "data", "sessions"]);
+    table.load_style(presets::NOTHING).set_header(["tenant", "state", "znodes", "data", "sessions"]);
     for tenant in tenants {
         let [znodes, data, sessions] = usage(tenant);
         table.add_row([tenant.name.clone(), tenant.state.as_str().to_owned(), znodes, data, sessions]);
@@ -325,7 +325,7 @@ fn details(tenant: &Tenant) -> Table {
         ("writes", at_each_server(limits.write_rate.map(size::format), " per second")),
     ];
     let mut table = Table::new();
-    table.load_preset(presets::NOTHING);
+    table.load_style(presets::NOTHING);
     for (name, value) in rows {
         table.add_row([name.to_owned(), value]);
     }

@@ -82,7 +82,7 @@ fn print_table<const N: usize>(
     printer: &mut Printer,
 ) -> Result<(), Failure> {
     let mut table = Table::new();
-    table.load_preset(presets::NOTHING).set_header(header).add_rows(rows);
+    table.load_style(presets::NOTHING).set_header(header).add_rows(rows);
     if table.is_empty() {
         return Ok(());
     }

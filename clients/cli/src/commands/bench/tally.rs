@@ -182,7 +182,7 @@ impl Measurement {
 fn table(results: &[CallsDocument]) -> Table {
     let mut table = Table::new();
     let header = ["what", "calls", "errors", "per second", "p50", "p90", "p99", "p99.9", "max"];
-    table.load_preset(presets::NOTHING).set_header(header);
+    table.load_style(presets::NOTHING).set_header(header);
     for result in results {
         let CallsDocument { what, calls, errors, per_second, p50_us, p90_us, p99_us, p999_us, max_us } = result;
         let latencies = [p50_us, p90_us, p99_us, p999_us, max_us].map(|latency| format_latency(*latency));
