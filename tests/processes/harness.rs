@@ -33,7 +33,7 @@ mod wan;
 pub mod zookeeper;
 
 pub use binary::{cargo, examples_dir, quorate_command, released_binary, server_binary, use_built_binary};
-pub use certificates::{CertificateAuthority, CertificateFiles};
+pub use certificates::{CertificateAuthority, CertificateFiles, tls_client, tls_server};
 pub use collector::{Collector, KeyValue, Span, SpanEvent};
 pub use continuous_writer::{ContinuousWriter, longest_gap};
 pub use crowd::{Crowd, EventStreams, Tally};

@@ -50,7 +50,7 @@ impl Tls {
         };
         let keys = find_store(properties, "zookeeper.ssl.keyStore");
         let identity = keys.map(|keys| (keys.clone(), keys)).or_else(|| pem(&user.cert).zip(pem(&user.key)));
-        let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+        let builder = ClientConfig::builder_with_provider(quorate_net::tls::provider())
             .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])
             .map_err(|error| error.to_string())?
             .with_root_certificates(trusted);

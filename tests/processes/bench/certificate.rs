@@ -6,14 +6,14 @@ use std::process::Command;
 use std::sync::Arc;
 
 use quorate_client::Tls;
-use quorate_tests::harness::quorate_command;
+use quorate_tests::harness::{quorate_command, tls_client};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
+use tokio_rustls::rustls::RootCertStore;
 use tokio_rustls::rustls::client::Resumption;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
-use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 pub(crate) struct Certificate {
     pub(crate) cert: String,
@@ -45,7 +45,7 @@ impl Certificate {
     fn of_files(cert: String, key: String, ca: String) -> Certificate {
         let mut roots = RootCertStore::empty();
         roots.add(CertificateDer::from_pem_file(&ca).unwrap()).unwrap();
-        let mut config = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+        let mut config = tls_client().with_root_certificates(roots).with_no_client_auth();
         config.resumption = Resumption::disabled();
         Certificate { cert, key, ca, connector: Arc::new(config).into() }
     }

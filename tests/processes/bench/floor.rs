@@ -14,8 +14,8 @@ use axum::response::IntoResponse;
 use axum::routing::{get, post, put};
 use axum::serve::{Listener, ListenerExt as _};
 use http_body_util::{BodyExt as _, Full};
+use quorate_tests::harness::tls_server;
 use tokio_rustls::TlsAcceptor;
-use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::server::TlsStream;
@@ -64,7 +64,7 @@ fn grpc_reply(frame: &'static [u8]) -> impl IntoResponse {
 
 fn acceptor(cert: &str, key: &str) -> TlsAcceptor {
     let (cert, key) = (CertificateDer::from_pem_file(cert).unwrap(), PrivateKeyDer::from_pem_file(key).unwrap());
-    let mut config = ServerConfig::builder().with_no_client_auth().with_single_cert(vec![cert], key).unwrap();
+    let mut config = tls_server().with_no_client_auth().with_single_cert(vec![cert], key).unwrap();
     config.alpn_protocols = vec![b"h2".into(), b"http/1.1".into()];
     Arc::new(config).into()
 }

@@ -3,10 +3,12 @@
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use quorate_net::tls::provider;
 use rcgen::{
     BasicConstraints, Certificate, CertificateParams, CertifiedIssuer, DistinguishedName, DnType, IsCa, KeyPair,
 };
 use tempfile::TempDir;
+use tokio_rustls::rustls::{ClientConfig, ConfigBuilder, ServerConfig, WantsVerifier};
 
 /// Number of authorities that this process has created.
 static COUNT: AtomicU64 = AtomicU64::new(0);
@@ -134,4 +136,14 @@ impl Default for CertificateAuthority {
     fn default() -> CertificateAuthority {
         CertificateAuthority::new()
     }
+}
+
+/// Begins the TLS configuration of a test's own client.
+pub fn tls_client() -> ConfigBuilder<ClientConfig, WantsVerifier> {
+    ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions().expect("ring supports them")
+}
+
+/// Begins the TLS configuration of a test's own server.
+pub fn tls_server() -> ConfigBuilder<ServerConfig, WantsVerifier> {
+    ServerConfig::builder_with_provider(provider()).with_safe_default_protocol_versions().expect("ring supports them")
 }

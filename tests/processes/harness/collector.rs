@@ -11,11 +11,10 @@ use prost::Message;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
 use tokio_rustls::TlsAcceptor;
-use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
-use super::certificates::CertificateFiles;
+use super::certificates::{CertificateFiles, tls_server};
 use super::server::find_secret;
 
 /// The prefix of a gRPC message: compression flag and length.
@@ -139,7 +138,7 @@ impl Collector {
     pub async fn start_with_tls(files: &CertificateFiles) -> Collector {
         let chain = CertificateDer::pem_file_iter(&files.cert).expect("a PEM file").flatten().collect();
         let key = PrivateKeyDer::from_pem_file(&files.key).expect("a PEM file");
-        let config = ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key);
+        let config = tls_server().with_no_client_auth().with_single_cert(chain, key);
         let mut config = config.expect("the key is that of the certificate");
         config.alpn_protocols = vec![b"h2".to_vec()];
         Collector::listen(Some(Arc::new(config).into())).await

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::{Command, Output};
 use std::sync::Arc;
 
+use quorate_net::tls::provider;
 use quorate_tests::harness::{Server, ServerOptions, free_address, quorate_command, wait};
 use tempfile::TempDir;
 use tokio::net::{TcpListener, TcpStream};
@@ -108,8 +109,11 @@ async fn keys_in_pkcs1_and_sec1_pass_a_terminator_with_tls_1_2() {
     let key = PrivateKeyDer::from_pem_file(files.0.path().join("server.key")).unwrap();
     let mut roots = RootCertStore::empty();
     roots.add(certificate("ca.pem")).unwrap();
-    let mut config = ServerConfig::builder_with_protocol_versions(&[&version::TLS12])
-        .with_client_cert_verifier(WebPkiClientVerifier::builder(Arc::new(roots)).build().unwrap())
+    let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider()).build().unwrap();
+    let mut config = ServerConfig::builder_with_provider(provider())
+        .with_protocol_versions(&[&version::TLS12])
+        .unwrap()
+        .with_client_cert_verifier(verifier)
         .with_single_cert(vec![certificate("server.pem")], key)
         .unwrap();
     config.alpn_protocols = vec![b"h2".to_vec()];

@@ -80,7 +80,9 @@ impl Tls {
 
     /// Creates the TLS connector. Reads files. The error is a message for users.
     pub(crate) fn connector(&self) -> Result<TlsConnector, String> {
-        let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+        #[allow(deprecated, reason = "newer versions of rustls prefer AWS-LC, which takes much longer to build")]
+        let provider = rustls::crypto::ring::default_provider();
+        let builder = ClientConfig::builder_with_provider(Arc::new(provider))
             .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])
             .map_err(|error| error.to_string())?
             .with_root_certificates(self.trusted_roots()?);

@@ -76,6 +76,7 @@ const ZOOKEEPER_TLS13: TlsProfile = TlsProfile { versions: VERSIONS, ..ZOOKEEPER
 /// ALPN id of HTTP/2.
 pub const H2: &[u8] = b"h2";
 
+#[allow(deprecated, reason = "rustls prefers AWS-LC for its post-quantum key exchange, but tokens need ring anyway")]
 pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }

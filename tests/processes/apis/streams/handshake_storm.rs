@@ -3,7 +3,7 @@
 use std::io::Write;
 use std::sync::Arc;
 
-use quorate_tests::harness::{CertificateAuthority, Gateway, Server, ServerOptions, send_signal, strict};
+use quorate_tests::harness::{CertificateAuthority, Gateway, Server, ServerOptions, send_signal, strict, tls_client};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
@@ -52,7 +52,7 @@ async fn strict_request_overtakes_handshakes_at_every_port() {
     let gateway = Gateway::start(&[server.address("grpc")], &tls);
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_file(authority.ca()).unwrap()).unwrap();
-    let config = Arc::new(ClientConfig::builder().with_root_certificates(roots).with_no_client_auth());
+    let config = Arc::new(tls_client().with_root_certificates(roots).with_no_client_auth());
     let ports =
         ["grpc", "http", "zookeeper_tls"].map(|api| (api, server.pid(), server.address(api), server.address("http")));
     for (api, pid, address, http) in

@@ -10,12 +10,11 @@ use http_body_util::{Either, Empty};
 use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use quorate_tests::harness::CertificateAuthority;
+use quorate_tests::harness::{CertificateAuthority, tls_server};
 use regex::bytes::Regex;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, copy, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
-use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::{Accept, TlsAcceptor};
 use tokio_util::io::{InspectReader, InspectWriter};
@@ -79,7 +78,7 @@ impl Front {
 fn acceptor(authority: &CertificateAuthority) -> TlsAcceptor {
     let files = authority.issue("127.0.0.1");
     let (cert, key) = (PemObject::from_pem_file(files.cert).unwrap(), PemObject::from_pem_file(files.key).unwrap());
-    let mut config = ServerConfig::builder().with_no_client_auth().with_single_cert(vec![cert], key).unwrap();
+    let mut config = tls_server().with_no_client_auth().with_single_cert(vec![cert], key).unwrap();
     config.alpn_protocols = vec![b"h2".to_vec()];
     TlsAcceptor::from(Arc::new(config))
 }
