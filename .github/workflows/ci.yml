@@ -37,12 +37,12 @@ jobs:
     runs-on: ubuntu-24.04
     defaults:
       run:
-        shell: micromamba-shell {0}
+        shell: bash -el {0}
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           environment-name: audit
           create-args: actionlint cargo-deny

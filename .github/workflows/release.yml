@@ -32,7 +32,7 @@ jobs:
           name: packages
           path: target/packages
       - run: packaging/site/build
-      - uses: actions/upload-pages-artifact@v4
+      - uses: actions/upload-pages-artifact@v5
         with:
           path: target/site
           # The tests of a release take hours, and its owner may approve the publication later still.
@@ -121,4 +121,4 @@ jobs:
       id-token: write
     steps:
       - id: deploy
-        uses: actions/deploy-pages@v4
+        uses: actions/deploy-pages@v5

@@ -17,7 +17,7 @@ runs:
       with:
         node-version: 20
         package-manager-cache: false
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@v3
       with:
         micromamba-binary-path: /usr/local/bin/micromamba
         init-shell: none
