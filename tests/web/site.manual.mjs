@@ -37,6 +37,15 @@ test("the search finds a section", async (t) => {
   await page.waitForURL(/using\/locks\.html.*#fencing-tokens$/);
 });
 
+test("the search finds a section by a synonym, which the page does not show", async (t) => {
+  const page = await open(t, { width: 1400, height: 900 });
+  await page.getByRole("button", { name: /search/i }).click();
+  await page.getByRole("searchbox").pressSequentially("dead member");
+  await page.getByRole("link", { name: /Lost disks » Replace one disk/ }).click();
+  await page.waitForURL(/operating\/lost-disks\.html.*#replace-one-disk$/);
+  await page.getByRole("heading", { name: "Replace one disk", exact: true }).waitFor();
+});
+
 test("the search finds settings, metrics and alerts by their names", async (t) => {
   const page = await open(t, { width: 1400, height: 900 });
   await page.getByRole("button", { name: /search/i }).click();
