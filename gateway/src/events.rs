@@ -242,7 +242,8 @@ pub(crate) struct EventEncoder {
 
 impl EventEncoder {
     pub(crate) fn new(watches: Vec<TrackedWatch>, format: EventFormat, config: &Config) -> EventEncoder {
-        let (buffer, metrics) = (format.head(&config.subscribers), config.metrics.clone());
+        let buffer = format.head(&config.subscribers);
+        let metrics = config.metrics.clone();
         EventEncoder {
             watches,
             format,
@@ -287,7 +288,7 @@ impl EventEncoder {
     /// Encodes the event that `watches` has just returned.
     pub(crate) fn push_from(&mut self, watches: &Watches, index: usize, event: WatchEvent) {
         self.timeline = watches.timeline().map(|timeline| timeline.id);
-        self.caller_id = watches.caller_id().filter(|_| self.names_caller);
+        self.caller_id = if self.names_caller { watches.caller_id() } else { None };
         self.watches[index].doubt = watches.doubt();
         self.push(index, event);
     }
@@ -375,7 +376,8 @@ impl EventEncoder {
     fn push_event(&mut self, index: usize, event: &Event, ends_txn: bool) {
         let watch = &mut self.watches[index];
         let is_child = watch.kind == WatchKind::Children && event.path != watch.path;
-        let (initial, with_data) = (watch.is_in_initial_state, watch.with_data);
+        let initial = watch.is_in_initial_state;
+        let with_data = watch.with_data;
         self.has_begun_state |= initial;
         if !initial {
             // A position after a txn has more room for the caller.
@@ -409,7 +411,7 @@ impl EventEncoder {
         let id = id_text(&self.id);
         let document = EventDocument {
             kind: event.kind.as_str(),
-            id: id.filter(|_| self.format != EventFormat::EventStream),
+            id: if self.format != EventFormat::EventStream { id } else { None },
             path: &event.path,
             zxid: Hex(event.zxid),
             index: (!initial).then_some(event.index),
@@ -449,7 +451,7 @@ impl EventEncoder {
         self.write_id();
         let id = id_text(&self.id);
         let mark = MarkDocument::new("bookmark", self.format);
-        let id_in_document = id.filter(|_| self.format != EventFormat::EventStream);
+        let id_in_document = if self.format != EventFormat::EventStream { id } else { None };
         let watch = watch_name(&self.watches, index);
         let stale = self.watches[index].doubt.map(Reason::as_str);
         let document = MarkDocument { id: id_in_document, zxid: Some(Hex(zxid)), watch, stale, ..mark };

@@ -138,7 +138,9 @@ pub(crate) fn of_znode(stat: &Stat, representation: Representation, timeline: Op
         write_decimal(number, &mut text);
         text.len()
     });
-    let (mut fields, text, mut start) = (ZNODE_FIELDS.clone(), Bytes::from(text), 0);
+    let mut fields = ZNODE_FIELDS.clone();
+    let text = Bytes::from(text);
+    let mut start = 0;
     for (value, &end) in fields.values_mut().zip(tag_end.iter().chain(&zxid_ends).chain(&number_ends)) {
         *value = HeaderValue::from_maybe_shared(text.slice(start..end)).expect("numbers and tags are visible ASCII");
         start = end;

@@ -117,7 +117,8 @@ where
         match in_flight.admit(&mut parts) {
             Ok(Admission::Responded(response)) => Box::pin(async move { Ok(in_flight.finish(response).await) }),
             Ok(Admission::ToRoute(mut permits)) => {
-                let lent = permits.take_if(|_| matches!(in_flight.resource, Resource::Locks | Resource::Watch));
+                let lent =
+                    if matches!(in_flight.resource, Resource::Locks | Resource::Watch) { permits.take() } else { None };
                 let lent = lent.map(|permits| LentPermits::new(permits, &mut parts));
                 if lent.is_some() {
                     // The original keeps a buffer of the connection, and this request may wait for long.
@@ -350,7 +351,7 @@ impl InFlightRequest {
     /// Returns the header of the newest reply that the gateway has received. `None` if the gateway passes tokens on,
     /// because the reply may belong to a caller with other rights.
     fn newest_header(&self) -> Option<Header> {
-        self.gateway.client.last_header().filter(|_| !self.gateway.config.passes_tokens)
+        if self.gateway.config.passes_tokens { None } else { self.gateway.client.last_header() }
     }
 
     /// Adds the newest zxid to a response without one, and renders a problem.
@@ -397,14 +398,19 @@ impl InFlightRequest {
         {
             *path = location::relative_to(self.uri.path(), path);
         }
-        let (resource, status, elapsed) = (self.resource, response.status(), self.started.elapsed());
+        let resource = self.resource;
+        let status = response.status();
+        let elapsed = self.started.elapsed();
         self.gateway.config.metrics.record_response(resource, status, elapsed);
-        let (method, url, request_id) = (&self.method, self.uri.path(), &self.request_id);
+        let method = &self.method;
+        let url = self.uri.path();
+        let request_id = &self.request_id;
         let traceparent = self.trace.as_ref().map(tracing::field::display);
         if elapsed >= self.gateway.config.slow_request && !matches!(resource, Resource::Watch | Resource::LockWaits) {
             // The path is confidential: readers of the log may lack access to the znode. Only the level `debug` shows
             // paths. The other APIs log the same event, also without the path. Its field `door` names the API.
-            let (resource, path_bytes) = (resource.label(), url.len());
+            let resource = resource.label();
+            let path_bytes = url.len();
             tracing::warn!(
                 door = "http", %method, resource, path_bytes, status = status.as_u16(), took = ?elapsed, ?request_id,
                 traceparent,
@@ -441,8 +447,12 @@ impl InFlightRequest {
 
     /// Logs a failure, on level `error` if it is an internal error, otherwise on level `debug`.
     fn log_problem(&self, problem: &Problem) {
-        let (status, code, detail) = (problem.status().as_u16(), problem.code(), problem.detail());
-        let (method, url, request_id) = (&self.method, self.uri.path(), &self.request_id);
+        let status = problem.status().as_u16();
+        let code = problem.code();
+        let detail = problem.detail();
+        let method = &self.method;
+        let url = self.uri.path();
+        let request_id = &self.request_id;
         let traceparent = self.trace.as_ref().map(tracing::field::display);
         if problem.status() == http::StatusCode::INTERNAL_SERVER_ERROR {
             // Without the path, as for slow requests.

@@ -98,7 +98,9 @@ pub fn openapi() -> OpenApi {
     document.security = Some(vec![SecurityRequirement::default(), with_token]);
     if let Some(components) = &mut document.components {
         components.add_security_scheme(BEARER_AUTH, bearer_scheme());
-        components.schemas.values_mut().for_each(correct_unsigned_format);
+        for schema in components.schemas.values_mut() {
+            correct_unsigned_format(schema);
+        }
         discriminator::move_tag_into_variants(&mut components.schemas, "Operation");
         for name in ["SearchLine", "Told", "TreeLine"] {
             refer_to_variants(&mut components.schemas, name);
@@ -128,7 +130,9 @@ fn correct_unsigned_format(schema: &mut RefOr<Schema>) {
     if is_unsigned && object.format == Some(SchemaFormat::KnownFormat(KnownFormat::Int32)) {
         object.format = Some(SchemaFormat::KnownFormat(KnownFormat::Int64));
     }
-    object.properties.values_mut().for_each(correct_unsigned_format);
+    for schema in object.properties.values_mut() {
+        correct_unsigned_format(schema);
+    }
 }
 
 /// Makes each variant of `name` a bare reference. openapi-python-client skips a `oneOf` that contains an `allOf`, and

@@ -148,7 +148,8 @@ impl Problem {
     pub(crate) fn caused_by(mut self, cause: &Problem, can_read_locally: bool) -> Problem {
         let hint = if can_read_locally { "; consistency=local reads a state that may be old" } else { "" };
         self.0.detail = format!("{}: {}{hint}", self.0.detail, cause.0.detail).into();
-        (self.0.kind, self.0.reason) = (cause.0.kind, cause.0.reason);
+        self.0.kind = cause.0.kind;
+        self.0.reason = cause.0.reason;
         self
     }
 
@@ -193,7 +194,7 @@ impl Problem {
         // A client that obeys `Retry-After` must not apply a write twice.
         let can_retry = !parts.maybe_applied || context.is_idempotent;
         let hint = parts.retry_after.or(matches!(parts.kind.status, 429 | 503).then_some(RETRY_AFTER_DEFAULT));
-        let retry_after = hint.filter(|_| can_retry);
+        let retry_after = if can_retry { hint } else { None };
         let document = ProblemDocument {
             kind: format!("urn:quorate:problem:{}", parts.kind.code.to_ascii_lowercase().replace('_', "-")),
             title: parts.kind.title,

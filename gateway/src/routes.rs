@@ -130,7 +130,9 @@ impl ResponseBuilder {
 
     pub(crate) fn finish(self) -> Response {
         let ResponseBuilder { mut response, zxid } = self;
-        zxid.map(|zxid| response.headers_mut().insert(header::ZXID, zxid));
+        if let Some(zxid) = zxid {
+            response.headers_mut().insert(header::ZXID, zxid);
+        }
         response
     }
 }

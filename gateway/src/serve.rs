@@ -110,7 +110,11 @@ async fn accept_connections(listener: TcpListener, routers: Routers, config: &Co
             permits_by_address.retain(|_, permits| permits.available_permits() < max);
             let permits =
                 permits_by_address.entry(client_address.ip()).or_insert_with(|| Arc::new(Semaphore::new(max)));
-            Arc::clone(permits).try_acquire_owned().inspect(|_| connection.note_limit(permits.available_permits(), max))
+            let permit = Arc::clone(permits).try_acquire_owned();
+            if permit.is_ok() {
+                connection.note_limit(permits.available_permits(), max);
+            }
+            permit
         });
         let Ok(address_permit) = address_permit.transpose() else {
             config.metrics.count_refused_connection();
@@ -122,7 +126,8 @@ async fn accept_connections(listener: TcpListener, routers: Routers, config: &Co
             tracing::debug!(%error, "connection setup failed");
             continue;
         }
-        let (port, tracked) = (Arc::clone(&port), tasks.token());
+        let port = Arc::clone(&port);
+        let tracked = tasks.token();
         let serve = move |stream| async move {
             serve_connection(&port, stream, &connection).await;
             drop((admitted, address_permit, tracked));
@@ -143,7 +148,8 @@ fn connection_builders(config: &Config) -> (http1::Builder, http2::Builder<Execu
     // Headers of up to twice the limit are still read, so that the middleware can respond with a problem that states
     // the limit.
     let head_bytes_max = 2 * (config.header_bytes_max + config.uri_bytes_max);
-    let (mut http1, mut http2) = (http1::Builder::new(), http2::Builder::new(Executor(config.spawn)));
+    let mut http1 = http1::Builder::new();
+    let mut http2 = http2::Builder::new(Executor(config.spawn));
     http1
         .timer(TokioTimer::new())
         // The time limit for the first header is shorter: see `TimeoutStream`.
@@ -178,10 +184,13 @@ async fn serve_connection(Port { builders, routers, config }: &Port, stream: Tcp
         let header_timeout = if is_brief { BRIEF_MAX } else { config.header_timeout };
         let stream = TimeoutStream::new(stream, header_timeout);
         let (version, stream) = ProtocolSniffer::sniff(stream).await?;
-        let (router, connection) = (routers.current(), connection.clone());
+        let router = routers.current();
+        let connection = connection.clone();
         let service = service_fn(move |mut request: http::Request<Incoming>| {
             let extensions = request.extensions_mut();
-            bare.map(|bare| extensions.insert(bare));
+            if let Some(bare) = bare {
+                extensions.insert(bare);
+            }
             extensions.insert(connection.clone());
             if is_brief {
                 connection.retire();

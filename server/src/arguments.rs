@@ -173,7 +173,8 @@ fn rejects(command: &str, option: &str) -> bool {
 pub(crate) fn parse_arguments(
     arguments: impl IntoIterator<Item = OsString>,
 ) -> Result<(Command, quorate_cli::Global), clap::Error> {
-    let (arguments, mut definition) = (Vec::from_iter(arguments), command_line());
+    let arguments = Vec::from_iter(arguments);
+    let mut definition = command_line();
     if arguments.iter().any(|argument| argument == "--temporary") {
         definition = definition.mut_subcommand("serve", serve::temporary::isolate);
     }

@@ -309,7 +309,9 @@ fn print_address(
         PrintAddresses::None => return Ok(()),
         PrintAddresses::Json => writeln!(out, "{}", serde_json::to_string(addresses)?)?,
         PrintAddresses::Text => {
-            let (version, servers, http) = (env!("CARGO_PKG_VERSION"), client.server.join(", "), addresses.http);
+            let version = env!("CARGO_PKG_VERSION");
+            let servers = client.server.join(", ");
+            let http = addresses.http;
             writeln!(out, "Quorate {version}: gateway for {servers}")?;
             // The gateway does not know where the user has the CA certificate.
             let (scheme, ca) = if options.tls_cert.is_some() { ("https", "--cacert CA.pem ") } else { ("http", "") };
@@ -336,7 +338,8 @@ mod tests {
     #[test]
     fn example_names_the_ca_if_the_gateway_uses_tls() {
         let example = |line: &str| {
-            let ((options, client), mut out) = (parse(line), Vec::new());
+            let (options, client) = parse(line);
+            let mut out = Vec::new();
             let addresses = Addresses { http: SocketAddr::from(([127, 0, 0, 1], 1)) };
             print_address(&options, &client, &addresses, &mut out).unwrap();
             String::from_utf8(out).unwrap().split_once("try: ").unwrap().1.to_owned()

@@ -137,7 +137,9 @@ impl ImportZookeeper {
 
         let lost_ephemerals = state.delete_lost_ephemerals(zxid);
         let refused = conversion::find_refused(&state);
-        refused.keys().for_each(|path| state.delete(path, zxid));
+        for path in refused.keys() {
+            state.delete(path, zxid);
+        }
         let refused: Vec<RefusedZnode> = refused.into_values().collect();
         let bug = |refused: RefusedZnode| Failure::Other(format!("{refused}. This is a bug: please report it"));
         let (tree, orphans) = conversion::build_tree(state, random_u64()?, zxid, now_ms()).map_err(bug)?;

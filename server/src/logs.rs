@@ -160,7 +160,8 @@ fn describe_incarnation(dir: &Path, log: &ReadOnlyLog<RealDisk>) -> Result<Strin
 impl Dump {
     fn run(self, printer: &mut Printer) -> Result<(), Failure> {
         let dir = &self.data_dir;
-        let (mut remaining, mut damaged) = (self.count.unwrap_or(u64::MAX), Ok(()));
+        let mut remaining = self.count.unwrap_or(u64::MAX);
+        let mut damaged = Ok(());
         let parts = open(dir)?;
         if let Some(newest) = parts.last() {
             print_message(format_args!("-- {}", describe_incarnation(dir, newest)?));
@@ -175,7 +176,9 @@ impl Dump {
                 damaged = Err(failed(dir, &"the log is damaged, so records are missing above"));
             }
             if let Some(torn) = log.torn_tail() {
-                let (file, offset, reason) = (&torn.file, torn.offset, &torn.reason);
+                let file = &torn.file;
+                let offset = torn.offset;
+                let reason = &torn.reason;
                 print_message(format_args!(
                     "-- the log ends with an incomplete record, in {file} at offset {offset}: {reason}. A running \
                      server may still be writing it"
@@ -192,7 +195,8 @@ impl Dump {
         remaining: &mut u64,
         printer: &mut Printer,
     ) -> Result<(), Failure> {
-        let (dir, mut printed) = (&self.data_dir, Ok(()));
+        let dir = &self.data_dir;
+        let mut printed = Ok(());
         let visited = visit(dir, log, self.from.unwrap_or(Zxid::ZERO), |frame| {
             if *remaining == 0 || self.to.is_some_and(|to| frame.zxid() > to) {
                 return false;
@@ -250,7 +254,8 @@ struct Change {
 
 impl Record {
     pub(crate) fn read(frame: &Frame) -> Result<Record, DecodeError> {
-        let (zxid, bytes) = (frame.zxid().to_string(), frame.bytes().len());
+        let zxid = frame.zxid().to_string();
+        let bytes = frame.bytes().len();
         let without_txn = |kind, changes| Record {
             zxid: zxid.clone(),
             kind,

@@ -112,7 +112,9 @@ fn run_dev_cluster(options: dev_cluster::Options) -> ExitCode {
 }
 
 fn run_gateway(options: gateway::Options, client: quorate_cli::Global) -> ExitCode {
-    let (log, log_format, collector) = (options.log.clone(), options.log_format, options.otlp_endpoint.clone());
+    let log = options.log.clone();
+    let log_format = options.log_format;
+    let collector = options.otlp_endpoint.clone();
     run_daemon(&log, log_format, collector.as_deref(), gateway::run(options, client))
 }
 

@@ -50,7 +50,8 @@ pub(crate) fn run(command: Command, program: clap::Command, output: OutputFormat
 }
 
 fn generate_completions(shell: Shell, mut program: clap::Command) -> Vec<u8> {
-    let (name, mut script) = (program.get_name().to_owned(), Vec::new());
+    let name = program.get_name().to_owned();
+    let mut script = Vec::new();
     clap_complete::generate(shell, &mut program, name, &mut script);
     script
 }

@@ -52,7 +52,8 @@ pub(crate) fn serve(mut settings: Settings) -> ExitCode {
     krb5_conf::apply(settings.property.iter().map(String::as_str));
     let is_check = settings.check;
     let is_service = !is_check && !settings.temporary;
-    let service_manager = ServiceManager::connect(std::env::var_os(SOCKET_VARIABLE).filter(|_| is_service));
+    let socket = if is_service { std::env::var_os(SOCKET_VARIABLE) } else { None };
+    let service_manager = ServiceManager::connect(socket);
     let config = match resolve(&settings, &service_manager) {
         Ok(config) => config,
         Err(error) => {
@@ -60,7 +61,9 @@ pub(crate) fn serve(mut settings: Settings) -> ExitCode {
             return fail(code, &error.into());
         }
     };
-    let (log, log_format, collector) = (config.log.clone(), config.log_format, config.otlp_endpoint.clone());
+    let log = config.log.clone();
+    let log_format = config.log_format;
+    let collector = config.otlp_endpoint.clone();
     run_daemon(&log, log_format, collector.as_deref(), async move {
         for warning in &config.warnings {
             tracing::warn!("{warning}");
@@ -79,7 +82,9 @@ pub(crate) fn serve(mut settings: Settings) -> ExitCode {
 fn resolve(settings: &Settings, service_manager: &ServiceManager) -> Result<Config, ConfigError> {
     let mut attempt = 1;
     loop {
-        match settings.clone().resolve(std::env::vars_os().map(|(name, _)| name).filter(|_| !settings.temporary)) {
+        let variables =
+            if settings.temporary { Vec::new() } else { std::env::vars_os().map(|(name, _)| name).collect() };
+        match settings.clone().resolve(variables.into_iter()) {
             Err(error) if !settings.check && error.is_retryable(attempt) => {
                 if attempt % RESOLVE_REPORT_ATTEMPTS == 1 {
                     let error = format!("{:#}", anyhow::Error::from(error));
@@ -132,9 +137,12 @@ async fn run(mut config: Config, parent: u32, mut service_manager: ServiceManage
     {
         config.repairs += 1;
         // A server that has set its data aside is not new, and must not vote.
-        config.ensemble.iter_mut().for_each(|ensemble| ensemble.initialize = false);
+        if let Some(ensemble) = &mut config.ensemble {
+            ensemble.initialize = false;
+        }
         // The addresses stay the same, because clients use them, and they are already printed.
-        (config.http, config.grpc) = (addresses.http, addresses.grpc);
+        config.http = addresses.http;
+        config.grpc = addresses.grpc;
         config.health = addresses.health;
         config.zookeeper.plain_address = addresses.zookeeper;
         config.zookeeper.metrics = addresses.zookeeper_metrics.or(config.zookeeper.metrics);
@@ -261,7 +269,8 @@ async fn run_once(
 }
 
 fn gateway_config(config: &Config, server: &Server) -> quorate_gateway::Config {
-    let (inbox, metrics) = (server.handles().inbox.clone(), server.handles().metrics.clone());
+    let inbox = server.handles().inbox.clone();
+    let metrics = server.handles().metrics.clone();
     quorate_gateway::Config {
         // A server that is open to other hosts accepts any host name. Web pages of other origins are still rejected.
         origins: match config.allow_remote {

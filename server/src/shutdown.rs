@@ -69,7 +69,8 @@ fn is_in_terminal() -> bool {
 /// Makes SIGINT and SIGTERM end the process at once until the returned sender is dropped, even while the runtime is
 /// blocked.
 pub(crate) fn exit_on_signal() -> io::Result<oneshot::Sender<()>> {
-    let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut terminate = signal(SignalKind::terminate())?;
     // A blocked runtime receives no signals, so another one does.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
     let (sender, dropped) = oneshot::channel::<()>();

@@ -229,7 +229,8 @@ impl RunningCommand {
 
     /// Waits until the command exits. Returns the rest of its output.
     fn wait(mut self) -> CommandOutput {
-        let (mut stdout, mut stderr) = (String::new(), String::new());
+        let mut stdout = String::new();
+        let mut stderr = String::new();
         if let Some(printed) = &mut self.stdout {
             printed.read_to_string(&mut stdout).unwrap();
         }

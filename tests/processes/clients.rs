@@ -168,7 +168,8 @@ async fn follow(client: &Client, write_line: impl Fn(Value)) {
     while count <= WRITES {
         let WatchEvent::Events(events) = watch.next().await.unwrap().unwrap() else { continue };
         for event in events {
-            let (kind, data) = (event.kind.as_str(), text(event.data));
+            let kind = event.kind.as_str();
+            let data = text(event.data);
             write_line(json!({"event": kind, "path": event.path, "zxid": event.zxid, "data": data}));
             count += 1;
         }

@@ -25,7 +25,9 @@ use run::run;
 pub async fn check(api: &'static str) {
     let server = Server::start();
     let mut failures = Vec::new();
-    let (mut case_count, mut step_count, mut skipped_count) = (0, 0, 0);
+    let mut case_count = 0;
+    let mut step_count = 0;
+    let mut skipped_count = 0;
     for (number, case) in vector::load().into_iter().enumerate() {
         if !case.is_for(api) {
             continue;

@@ -141,6 +141,57 @@ fn sources_have_no_unfinished_code() {
     }
 }
 
+/// A pattern for text whose parentheses are balanced, to a depth that rustfmt's lines do not exceed.
+fn balanced_text() -> String {
+    (0..5).fold("[^()]*".to_owned(), |inner, _| format!(r"(?:[^()]|\({inner}\))*"))
+}
+
+/// Fails if code has one of the `idioms`. Each is a pattern, and an example that the pattern has to find.
+fn assert_without(idioms: &[(String, &str)], files: &[SourceFile], advice: &str) {
+    let mut places = Vec::new();
+    for (pattern, example) in idioms {
+        let pattern = Regex::new(pattern).unwrap();
+        assert!(pattern.is_match(example), "the pattern does not find {example}");
+        for file in files {
+            let line_of = |at: usize| file.text[..at].lines().count();
+            places.extend(pattern.find_iter(&file.text).map(|found| format!("{}:{}", file.path, line_of(found.end()))));
+        }
+    }
+    assert!(places.is_empty(), "{advice}: {places:#?}");
+}
+
+#[test]
+fn each_binding_and_assignment_has_its_own_statement() {
+    let text = balanced_text();
+    let left = format!(r"(?m)(?:^ *|=> )(?:let )?\({text}\)(?:: \({text}\))? =\s+");
+    let idioms = [
+        (format!(r"{left}\({text}\)[;,]"), "let (a, b) = (f(x), y);"),
+        (format!(r"{left}Default::default\(\)[;,]"), "(self.a, self.b) = Default::default();"),
+    ];
+    let mut files = sources("rs");
+    files.retain(|file| !file.path.starts_with("tests/released/"));
+    assert_without(&idioms, &files, "write one statement for each variable, or use `mem::swap`");
+}
+
+#[test]
+fn conditions_and_loops_of_the_product_are_plain() {
+    let text = balanced_text();
+    let idioms = [
+        (r"\.(?:filter|take_if)\(\|_\|".to_owned(), "last.filter(|_| has_more)"),
+        (format!(r"[;{{}}]\n +[\w.()]+\.(?:map|inspect)\({text}\);"), "{\n    waker.inspect(|waker| waker.wake());"),
+        (r"\.for_each\(".to_owned(), "wakers.for_each(Waker::wake)"),
+    ];
+    let is_test = Regex::new(r"(^|/)tests(/|\.rs$)").unwrap();
+    let mut files = sources("rs");
+    files.retain(|file| !is_test.is_match(&file.path));
+    for file in &mut files {
+        file.text.truncate(file.text.find("#[cfg(test)]\nmod tests {").unwrap_or(file.text.len()));
+        // This is the usual way to exhaust an iterator.
+        file.text = file.text.replace(".for_each(drop)", "");
+    }
+    assert_without(&idioms, &files, "write `if`, `match` or `for`");
+}
+
 #[test]
 fn files_contain_no_local_paths() {
     // Each prefix is split in two, so that this file passes.

@@ -118,7 +118,8 @@ impl Model {
             return UpdateResult { response, changes: Vec::new(), is_committed: false };
         }
         self.quotas = self.find_quotas();
-        let (before, time_before_ms) = (may_fail_halfway(&request.op).then(|| self.clone()), self.time_ms);
+        let before = may_fail_halfway(&request.op).then(|| self.clone());
+        let time_before_ms = self.time_ms;
         // Times never go back, unless the clock of the last txn was ahead by more than a second.
         let is_ahead = self.time_ms - request.wall_ms > 1_000;
         self.time_ms = if is_ahead { request.wall_ms } else { self.time_ms.max(request.wall_ms) };

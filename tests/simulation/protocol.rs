@@ -91,10 +91,12 @@ fn search(bounds: Bounds, time_max: Option<Duration>) -> BTreeSet<&'static str> 
     }
     let checker = checker.spawn_bfs().join();
     let share = if time_max.is_some_and(|time_max| began.elapsed() >= time_max) { "the first" } else { "all" };
-    let (states, depth, seconds) =
-        (checker.unique_state_count(), checker.max_depth() - 1, began.elapsed().as_secs_f64());
+    let states = checker.unique_state_count();
+    let depth = checker.max_depth() - 1;
+    let seconds = began.elapsed().as_secs_f64();
     report::note(&format!("agreement: {bounds:?}: {share} {states} states, {depth} steps deep, in {seconds:.0} s"));
-    let (mut reached, found) = (BTreeSet::new(), checker.discoveries());
+    let mut reached = BTreeSet::new();
+    let found = checker.discoveries();
     for property in zab.properties() {
         let Some(path) = found.get(property.name) else { continue };
         if property.expectation == Expectation::Always {

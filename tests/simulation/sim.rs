@@ -217,9 +217,11 @@ type Run = (u64, Result<RunSummary, String>);
 /// Runs seeds in parallel until too many fail. Returns their results in the order of the seeds, and the processor time
 /// in seconds.
 fn run_all(seeds: &[u64]) -> (Vec<Run>, f64) {
-    let (next, failures) = (AtomicUsize::new(0), AtomicUsize::new(0));
+    let next = AtomicUsize::new(0);
+    let failures = AtomicUsize::new(0);
     let work = || {
-        let (mut runs, before) = (Vec::new(), processor_seconds());
+        let mut runs = Vec::new();
+        let before = processor_seconds();
         while failures.load(Ordering::Relaxed) < FAILURES_MAX
             && let index = next.fetch_add(1, Ordering::Relaxed)
             && let Some(seed) = seeds.get(index)
@@ -263,7 +265,8 @@ fn ensemble_survives_random_faults() {
     let all: Vec<u64> = regression_seeds::SEEDS.iter().map(|(seed, _)| *seed).chain(first..first + seeds).collect();
     let began = Instant::now();
     let (runs, seconds) = run_all(&all);
-    let (mut summaries, mut failed) = (Vec::new(), Vec::new());
+    let mut summaries = Vec::new();
+    let mut failed = Vec::new();
     for (seed, result) in runs {
         match result {
             Ok(summary) => summaries.push(summary),

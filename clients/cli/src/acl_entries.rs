@@ -80,9 +80,9 @@ pub(crate) fn is_stricter(acl: &Acl, other: &Acl) -> bool {
 
 /// The entry for a message, which may end up in a log: without the hash of a password.
 pub(crate) fn masked(entry: AclEntry) -> String {
-    match entry.id.split_once(':').filter(|_| entry.scheme == "digest") {
-        Some((name, _)) => format!("digest:{name}:x:{}", entry.perms),
-        None => entry.to_string(),
+    match entry.id.split_once(':') {
+        Some((name, _)) if entry.scheme == "digest" => format!("digest:{name}:x:{}", entry.perms),
+        _ => entry.to_string(),
     }
 }
 
@@ -93,7 +93,8 @@ pub(crate) fn has_masked_digest(acl: &Acl) -> bool {
 }
 
 pub(crate) fn issuer_of<'a>(scheme: &str, id: &'a str) -> Option<&'a str> {
-    id.split_once('/').filter(|_| ["jwt", "role"].contains(&scheme)).map(|(issuer, _)| issuer)
+    let (issuer, _) = id.split_once('/')?;
+    ["jwt", "role"].contains(&scheme).then_some(issuer)
 }
 
 /// The names of the issuers in the servers' auth file; `None` if the servers do not tell them.

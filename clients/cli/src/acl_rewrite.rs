@@ -43,7 +43,9 @@ impl Step {
 
 /// Returns the changes that a rule asks for, parents first, and the znodes that it skips or cannot see.
 pub(crate) fn plan(subtree: &Subtree, rule: impl Fn(&Znode) -> Step) -> (Vec<(&Znode, Acl)>, Unchanged) {
-    let (mut changes, mut unchanged, mut skipped) = (Vec::new(), Unchanged::default(), HashSet::new());
+    let mut changes = Vec::new();
+    let mut unchanged = Unchanged::default();
+    let mut skipped = HashSet::new();
     for znode in &subtree.znodes {
         if lineage_of(&znode.path).any(|path| skipped.contains(path)) {
             continue;
@@ -58,7 +60,9 @@ pub(crate) fn plan(subtree: &Subtree, rule: impl Fn(&Znode) -> Step) -> (Vec<(&Z
         }
     }
     let unreadable = subtree.unreadable.iter().filter(|path| !lineage_of(path).any(|path| skipped.contains(path)));
-    unreadable.for_each(|path| unchanged.add(Cause::Unreadable, path));
+    for path in unreadable {
+        unchanged.add(Cause::Unreadable, path);
+    }
     (changes, unchanged)
 }
 
@@ -131,7 +135,9 @@ impl AclRewrite {
             let mut above = lineages_of(changes.iter().map(|(znode, _)| &*znode.path));
             // An interrupted command may have left only this to do.
             above.extend(self.changed.is_empty().then_some(&*subtree.top().path));
-            changes.iter().for_each(|(znode, _)| _ = above.remove(&*znode.path));
+            for (znode, _) in &changes {
+                above.remove(&*znode.path);
+            }
             let again = subtree.znodes.iter().filter(|top| top.acl.is_for_subtree() && above.contains(&*top.path));
             changes.extend(again.map(|top| (top, top.acl.clone())));
         }
@@ -150,7 +156,8 @@ impl AclRewrite {
             }
             false => set_in_order(client, &changes, self.replaces).await?,
         };
-        let (mut changed, mut has_grown) = (Vec::new(), false);
+        let mut changed = Vec::new();
+        let mut has_grown = false;
         // Deleting a child leaves this sum as it is.
         let growth = |stat: &Stat| stat.cversion.wrapping_add_unsigned(stat.num_children);
         for (at, result) in results {

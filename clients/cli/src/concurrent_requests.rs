@@ -29,8 +29,10 @@ mod tests {
 
     #[tokio::test]
     async fn failure_stops_further_requests_and_keeps_results_in_flight() {
-        let (has_failed, sent) = (Cell::new(false), Cell::new(0));
-        let (has_failed, sent) = (&has_failed, &sent);
+        let has_failed = Cell::new(false);
+        let sent = Cell::new(0);
+        let has_failed = &has_failed;
+        let sent = &sent;
         let requests = (0..2 * IN_FLIGHT_MAX).map(|number| async move {
             sent.set(sent.get() + 1);
             tokio::task::yield_now().await;

@@ -321,7 +321,9 @@ impl fmt::Display for Failure {
         // Messages about TLS already have advice.
         let has_advice =
             matches!(error.reason(), Reason::Unreachable | Reason::AuthFailed) && error.message().contains("TLS");
-        if let Some(advice) = advice(error).filter(|_| !has_advice) {
+        if let Some(advice) = advice(error)
+            && !has_advice
+        {
             write!(f, "\n  {advice}")?;
         }
         if error.maybe_applied() {

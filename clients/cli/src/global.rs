@@ -176,7 +176,7 @@ impl Global {
     /// Returns the name of the tenant that the user has chosen.
     #[must_use]
     pub fn tenant(&self) -> Option<String> {
-        let variable = || read_variable(TENANT_VARIABLE).filter(|_| !self.ignores_tenant_variable);
+        let variable = || if self.ignores_tenant_variable { None } else { read_variable(TENANT_VARIABLE) };
         self.tenant.clone().or_else(variable)
     }
 

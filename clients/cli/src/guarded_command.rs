@@ -170,11 +170,11 @@ impl GuardedCommand {
         let waits = !self.only_if_free && self.wait != Some(Duration::ZERO);
         let acquire = Box::pin(Hold::acquire(session, path, self.data(), sharing, waits));
         let in_time = async {
-            let acquired = match self.wait.filter(|_| waits) {
-                None => acquire.await,
-                Some(wait) => tokio::time::timeout(wait, acquire)
+            let acquired = match self.wait {
+                Some(wait) if waits => tokio::time::timeout(wait, acquire)
                     .await
-                    .map_err(|_| Failure::WaitTimeout(format!("timed out after {wait:?} while waiting for {what}")))?,
+                    .map_err(|_| Failure::WaitTimeout(format!("timed out after {wait:?} while waiting for{what}")))?,
+                _ => acquire.await,
             };
             acquired?.ok_or_else(|| Failure::WaitTimeout(format!("{what} is not free")))
         };
@@ -286,7 +286,8 @@ async fn name_holders(what: &str, session: &Session, path: &str) -> Infallible {
             && stat.ephemeral_owner != session.id()
         {
             let who = data.as_ref().map_or_else(String::new, |data| format!("{}, ", data_on_a_line(data)));
-            let (id, since) = (hex(stat.ephemeral_owner), Timestamp(stat.ctime_ms));
+            let id = hex(stat.ephemeral_owner);
+            let since = Timestamp(stat.ctime_ms);
             print_message(format_args!("quorate: waiting for {what}: held by {who}session {id}, requested at {since}"));
             print_message(format_args!("  if that client hangs, `quorate sessions {id} --end` takes it away"));
             named = Some(holder);
@@ -297,7 +298,8 @@ async fn name_holders(what: &str, session: &Session, path: &str) -> Infallible {
 
 /// Prints the guard, and holds it until a signal asks this program to end, or until the guard is lost.
 async fn hold(what: &str, guard: &Hold, signals: &mut Signals, printer: &mut Printer) -> Result<Outcome, Failure> {
-    let (path, token) = (guard.fence().path().to_owned(), guard.fence().token());
+    let path = guard.fence().path().to_owned();
+    let token = guard.fence().token();
     if printer.is_json() {
         printer.json(&GuardDocument { path: &path, token: hex(token) })?;
     } else {

@@ -12,7 +12,8 @@ use crate::signals::Signals;
 /// Returns `None` if this process has to run the command itself.
 pub(crate) async fn run_in_child() -> Option<ExitCode> {
     let program = getpid().is_init().then(std::env::current_exe)?.ok()?;
-    let (mut signals, mut arguments) = (Signals::with(&[Signal::CHILD]).ok()?, std::env::args_os());
+    let mut signals = Signals::with(&[Signal::CHILD]).ok()?;
+    let mut arguments = std::env::args_os();
     let child = Pid::from_child(&Command::new(program).arg0(arguments.next()?).args(arguments).spawn().ok()?);
     loop {
         match signals.next().await {

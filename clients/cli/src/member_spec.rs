@@ -24,7 +24,9 @@ impl FromStr for SpecArg {
         let mut parts = rest.split(';').map(str::trim);
         let (peer, membership) = peer_and_role(parts.next().unwrap_or_default());
         let peer = without_election_port(peer);
-        let (mut grpc, mut http, mut zookeeper) = (None, None, None);
+        let mut grpc = None;
+        let mut http = None;
+        let mut zookeeper = None;
         for part in parts {
             let previous = match part.split_once('=') {
                 Some(("grpc", address)) => grpc.replace(check_address(text, address)?),

@@ -84,18 +84,14 @@ impl Chroot {
             WireOperation::CheckAccess(request) => self.add_prefix(&mut request.path),
             WireOperation::Watch(request) => self.add_prefix(&mut request.path),
             WireOperation::Multi(request) => {
-                request
-                    .operations
-                    .iter_mut()
-                    .filter_map(|write| write.operation.as_mut())
-                    .for_each(|write| self.add_to_write(write));
+                for write in request.operations.iter_mut().filter_map(|write| write.operation.as_mut()) {
+                    self.add_to_write(write);
+                }
             }
             WireOperation::MultiRead(request) => {
-                request
-                    .operations
-                    .iter_mut()
-                    .filter_map(|read| read.operation.as_mut())
-                    .for_each(|read| self.add_to_read(read));
+                for read in request.operations.iter_mut().filter_map(|read| read.operation.as_mut()) {
+                    self.add_to_read(read);
+                }
             }
             WireOperation::GetEphemerals(request) => {
                 // An empty prefix selects all paths. A prefix without a leading slash matches no path. It is sent
@@ -139,10 +135,26 @@ impl Chroot {
         }
         match reply {
             WireReply::Create(created) => self.remove_prefix(&mut created.path),
-            WireReply::Multi(multi) => multi.results.iter_mut().for_each(|result| self.remove_from_result(result)),
-            WireReply::MultiRead(multi) => multi.results.iter_mut().for_each(|result| self.remove_from_result(result)),
-            WireReply::GetEphemerals(listed) => listed.paths.iter_mut().for_each(|path| self.remove_prefix(path)),
-            WireReply::Error(error) => error.path.iter_mut().for_each(|path| self.remove_prefix(path)),
+            WireReply::Multi(multi) => {
+                for result in &mut multi.results {
+                    self.remove_from_result(result);
+                }
+            }
+            WireReply::MultiRead(multi) => {
+                for result in &mut multi.results {
+                    self.remove_from_result(result);
+                }
+            }
+            WireReply::GetEphemerals(listed) => {
+                for path in &mut listed.paths {
+                    self.remove_prefix(path);
+                }
+            }
+            WireReply::Error(error) => {
+                if let Some(path) = &mut error.path {
+                    self.remove_prefix(path);
+                }
+            }
             // Other replies have no paths: children have names only.
             _ => {}
         }
@@ -151,7 +163,11 @@ impl Chroot {
     fn remove_from_result(&self, result: &mut v1::MultiResult) {
         match &mut result.result {
             Some(Outcome::Create(created)) => self.remove_prefix(&mut created.path),
-            Some(Outcome::Error(error)) => error.path.iter_mut().for_each(|path| self.remove_prefix(path)),
+            Some(Outcome::Error(error)) => {
+                if let Some(path) = &mut error.path {
+                    self.remove_prefix(path);
+                }
+            }
             Some(_) | None => {}
         }
     }

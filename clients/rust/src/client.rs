@@ -98,13 +98,15 @@ impl Client {
 
     /// Returns the options of a call for the server, with this client's own; `None` if all have their defaults.
     pub(crate) fn wire_options(&self, options: &crate::CallOptions) -> Option<quorate_proto::v1::RequestOptions> {
-        let mut wire = match self.consistency.filter(|_| options.consistency.is_none()) {
-            None => options.to_wire(),
-            consistency => crate::CallOptions { consistency, ..options.clone() }.to_wire(),
+        let mut wire = if options.consistency.is_none() && self.consistency.is_some() {
+            crate::CallOptions { consistency: self.consistency, ..options.clone() }.to_wire()
+        } else {
+            options.to_wire()
         };
         if self.timeline_id.is_some() || self.forwarded_for.is_some() {
             let wire = wire.get_or_insert_default();
-            (wire.timeline_id, wire.forwarded_for) = (self.timeline_id, self.forwarded_for);
+            wire.timeline_id = self.timeline_id;
+            wire.forwarded_for = self.forwarded_for;
         }
         wire
     }

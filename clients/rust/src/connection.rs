@@ -416,7 +416,9 @@ impl ConnectionManager {
             if let Some(current) = &state.current {
                 return Ok(Arc::clone(current));
             }
-            if let Some(failure) = state.last_failure.as_ref().filter(|_| state.failed_rounds != round) {
+            if let Some(failure) = state.last_failure.as_ref()
+                && state.failed_rounds != round
+            {
                 return Err(failure.clone());
             }
             state.failures_since_reply
@@ -500,12 +502,14 @@ impl ConnectionManager {
     pub(crate) fn retire(&self, connection: &Arc<Connection>) {
         let mut state = self.state.lock();
         if state.is_current(connection) {
-            let (index, address) = (connection.address_index, self.dialer.address(connection.address_index));
+            let index = connection.address_index;
+            let address = self.dialer.address(connection.address_index);
             state.current = None;
             state.left_at.insert(index, Instant::now());
             state.failures_since_reply = state.failures_since_reply.saturating_add(1);
             // A proxy that refuses only the Channel is no wrong address.
-            if let Some(reason) = connection.response_check.wrong_address().filter(|_| !connection.needs_unary_calls())
+            if let Some(reason) = connection.response_check.wrong_address()
+                && !connection.needs_unary_calls()
             {
                 let failure = format!("cannot use {address}: {reason}");
                 state.last_failure = Some(Error::new(Reason::Unreachable, &*failure));
@@ -541,7 +545,8 @@ impl ConnectionManager {
         if connection.has_other_server(self.stall_timeout) {
             return;
         }
-        let (mut state, address_count) = (self.state.lock(), self.dialer.address_count());
+        let mut state = self.state.lock();
+        let address_count = self.dialer.address_count();
         let is_searching = (1..address_count).contains(&state.leaderless);
         if address_count > 1 && (is_searching || since.elapsed() > LOOKING_MAX) {
             state.leaderless += usize::from(state.is_current(connection));

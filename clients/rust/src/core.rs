@@ -115,7 +115,8 @@ impl Core {
     }
 
     pub(crate) fn new_channels(&self) -> ClientChannels {
-        let (local_reads, keep_alives) = (OnceLock::new(), OnceLock::new());
+        let local_reads = OnceLock::new();
+        let keep_alives = OnceLock::new();
         let reads = self.new_channel();
         let writes = if self.has_independent_calls { self.new_channel().unordered() } else { self.new_channel() };
         ClientChannels { reads, local_reads, keep_alives, writes }

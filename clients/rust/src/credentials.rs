@@ -61,7 +61,7 @@ impl Credentials {
     /// Replaces the tenant. Calls fail if the text cannot be a name.
     pub(crate) fn with_tenant(&self, name: &str) -> Credentials {
         let is_valid = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_graphic());
-        let header = HeaderValue::try_from(name).ok().filter(|_| is_valid);
+        let header = if is_valid { HeaderValue::try_from(name).ok() } else { None };
         let invalid = || Error::new(Reason::BadArguments, format!("{name:?} is not the name of a tenant"));
         Credentials { tenant: Some(header.ok_or_else(invalid)), ..self.clone() }
     }

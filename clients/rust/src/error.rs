@@ -195,7 +195,8 @@ impl Error {
     /// Marks the error as that of a repeated write whose earlier attempt may have taken effect. The reason does not
     /// matter: servers do not store refusals, so a delayed attempt can take effect after another one was refused.
     pub(crate) fn in_doubt(mut self) -> Error {
-        (self.0.maybe_applied, self.0.stated_maybe_applied) = (true, Some(true));
+        self.0.maybe_applied = true;
+        self.0.stated_maybe_applied = Some(true);
         self
     }
 

@@ -54,7 +54,9 @@ pub(crate) struct FakeEnsemble {
 impl FakeEnsemble {
     /// Breaks all connections.
     pub(crate) fn cut_all(&self) {
-        self.cuts.lock().drain(..).for_each(|cut| cut.notify_one());
+        for cut in self.cuts.lock().drain(..) {
+            cut.notify_one();
+        }
     }
 
     /// Returns the settings of a client of servers 1 and 2.

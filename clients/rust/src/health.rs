@@ -146,13 +146,16 @@ impl Upkeep {
             state.has_worked = true;
             // A stream that is passed on tells its reader of the doubt, and ends only without its source.
             if matches!(self.when_stale, WhenStale::Fail) {
-                (state.due, state.is_overdue) = (None, false);
+                state.due = None;
+                state.is_overdue = false;
                 return self.publish(doubt);
             }
             drop(state);
             return self.interrupt(&doubt);
         }
-        (state.has_worked, state.error, state.due) = (true, None, None);
+        state.has_worked = true;
+        state.error = None;
+        state.due = None;
         state.recovered_at.get_or_insert_with(Instant::now);
         self.stale.send_if_modified(|stale| stale.take().is_some());
         if let (true, WhenStale::Warn(subject)) = (std::mem::take(&mut state.is_overdue), &self.when_stale) {
@@ -206,12 +209,16 @@ impl Upkeep {
         if !self.state.lock().has_worked {
             self.expect(START_PATIENCE);
         }
-        let (mut work, mut timer) = (pin!(work), pin!(sleep(Duration::ZERO)));
+        let mut work = pin!(work);
+        let mut timer = pin!(sleep(Duration::ZERO));
         poll_fn(|context| {
             let polled = work.as_mut().poll(context);
             // Only the work changes the time limit, so no other task has to wake this one.
             let mut state = self.state.lock();
-            let Some(due) = state.due.filter(|_| polled.is_pending() && !state.is_overdue) else { return polled };
+            if polled.is_ready() || state.is_overdue {
+                return polled;
+            }
+            let Some(due) = state.due else { return polled };
             if timer.deadline() != due {
                 timer.as_mut().reset(due);
             }
@@ -285,7 +292,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn refused_consumer_slows_down_even_if_each_attempt_works_for_a_moment() {
-        let (upkeep, start) = (working(WhenStale::Nothing), Instant::now());
+        let upkeep = working(WhenStale::Nothing);
+        let start = Instant::now();
         for _ in 0..1_000 {
             upkeep.recover(Error::new(Reason::NoAuth, ""), false).await.unwrap();
             assert!(upkeep.health().stale().is_some());

@@ -58,7 +58,8 @@ impl TestServer {
             io::Error::new(error.kind(), format!("cannot run {}: {error}; {advice}", program.display()))
         })?;
         let (stdout, stderr) = process.stdout.take().zip(process.stderr.take()).expect("both are pipes");
-        let ((first_line, ready), (log_line, log)) = (mpsc::channel(), mpsc::channel());
+        let (first_line, ready) = mpsc::channel();
+        let (log_line, log) = mpsc::channel();
         std::thread::spawn(move || first_line.send(BufReader::new(stdout).lines().next()));
         std::thread::spawn(move || {
             for line in BufReader::new(stderr).lines().map_while(Result::ok) {
@@ -98,7 +99,9 @@ impl TestServer {
     pub async fn end_sessions(&self) -> Result<(), Error> {
         let client = self.client();
         let mut all = client.sessions().await?;
-        while let Some(last) = all.sessions.last().filter(|_| all.more) {
+        while let Some(last) = all.sessions.last()
+            && all.more
+        {
             let page = client.sessions().after(last.id).await?;
             all.sessions.extend(page.sessions);
             all.more = page.more;

@@ -69,7 +69,7 @@ impl WatchBuilder {
         // A watch that stayed local would never notice that its server is cut off.
         let allows_stale = client.consistency == Some(Consistency::Local);
         WatchBuilder {
-            client: Client { consistency: client.consistency.filter(|_| !allows_stale), ..client.clone() },
+            client: Client { consistency: if allows_stale { None } else { client.consistency }, ..client.clone() },
             rules: StartRules { allows_stale, requires_access: false },
             request: v1::WatchCreate { path, ..Default::default() },
             options: CallOptions::default(),
@@ -228,7 +228,8 @@ fn event_stream(core: &Arc<Core>, watches: Vec<WatchBuilder>) -> (BoxStream<'sta
         }
         Some(_) | None => Upkeep::new(WhenStale::Fail),
     });
-    let (watches, health) = (watches.into_iter().map(WatchBuilder::into_state).collect(), upkeep.health());
+    let watches = watches.into_iter().map(WatchBuilder::into_state).collect();
+    let health = upkeep.health();
     let watch_stream = WatchStream::new(Arc::clone(core), watches, stall_timeout, upkeep, has_owner);
     let events = stream::unfold(watch_stream, async |mut stream| stream.next().await.map(|item| (item, stream)));
     (events.fuse().boxed(), health)
@@ -319,7 +320,9 @@ impl Stream for Watches {
         else {
             return Poll::Ready(None);
         };
-        (self.timeline, self.doubt, self.caller_id) = (timeline, doubt, caller_id);
+        self.timeline = timeline;
+        self.doubt = doubt;
+        self.caller_id = caller_id;
         Poll::Ready(Some((watch, event)))
     }
 }

@@ -24,7 +24,7 @@ impl<'a> Authorization<'a> {
         let mut lines = headers.get_all(AUTHORIZATION).iter();
         let Some(first) = lines.next() else { return Ok(None) };
         let is_only_line = lines.next().is_none();
-        let parsed = Some(first).filter(|_| is_only_line).and_then(Authorization::parse);
+        let parsed = if is_only_line { Authorization::parse(first) } else { None };
         let is_allowed = |parsed: &Authorization<'a>| allows_passwords || matches!(parsed, Authorization::Token(_));
         let unsupported = "unsupported credentials: send one header `Authorization: Bearer TOKEN`";
         parsed.filter(is_allowed).map(Some).ok_or_else(|| Problem::new(Reason::AuthFailed, unsupported))

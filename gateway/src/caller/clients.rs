@@ -85,9 +85,9 @@ impl CallerClients {
             Some(Authorization::Password(_)) => CLIENTS_MAX / 2,
             Some(Authorization::Token(_)) | None => 0,
         };
-        let permit = Arc::clone(&self.permits).try_acquire_owned().ok();
-        let Some(permit) = permit.filter(|_| self.permits.available_permits() >= reserved) else {
-            return (client.unary(), tenant);
+        let permit = match Arc::clone(&self.permits).try_acquire_owned() {
+            Ok(permit) if self.permits.available_permits() >= reserved => permit,
+            _ => return (client.unary(), tenant),
         };
         let new = CallerClient { client, tenant, used_at: Instant::now(), _permit: permit };
         self.sweeper.get_or_init(|| AbortOnDropHandle::new(tokio::spawn(sweep(Arc::clone(&self.by_key)))));

@@ -33,7 +33,9 @@ fn event(zxid: u64, index: u32, kind: EventKind, path: &str) -> Event {
 fn parse_events(piece: Option<Bytes>) -> Vec<(String, Option<String>, Value)> {
     let text = String::from_utf8(piece.unwrap_or_default().to_vec()).unwrap();
     let mut events = Vec::new();
-    let (mut name, mut id, mut data) = (String::new(), None, String::new());
+    let mut name = String::new();
+    let mut id = None;
+    let mut data = String::new();
     for line in text.lines() {
         if line.is_empty() {
             if !data.is_empty() {

@@ -74,7 +74,9 @@ impl Page<'_> {
         let document = self.document;
         for (path, item) in fields(&document["paths"]) {
             let operations = fields(item).filter(|(_, operation)| operation["tags"][0] == name);
-            operations.for_each(|(method, operation)| self.write_operation(method, path, operation));
+            for (method, operation) in operations {
+                self.write_operation(method, path, operation);
+            }
         }
     }
 
@@ -90,7 +92,9 @@ impl Page<'_> {
         self.write_prose(text(&operation["description"]));
         if let Some(parameters) = operation["parameters"].as_array().filter(|parameters| !parameters.is_empty()) {
             self.write_line("<h4>Parameters</h4><table>");
-            parameters.iter().for_each(|parameter| self.write_parameter(parameter));
+            for parameter in parameters {
+                self.write_parameter(parameter);
+            }
             self.write_line("</table>");
         }
         if operation["requestBody"].is_object() {

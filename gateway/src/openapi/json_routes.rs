@@ -20,7 +20,9 @@ pub(super) fn add(paths: &mut Paths) {
         for (_, operation) in operations(item) {
             operation.operation_id.get_or_insert_default().push_str("Negotiated");
         }
-        operations(&mut copy).for_each(|(_, operation)| leave_json(operation));
+        for (_, operation) in operations(&mut copy) {
+            leave_json(operation);
+        }
         copy.get.get_or_insert_default().description = Some(description_of_get.to_owned());
         paths.paths.insert(path.replacen("/v1/", json::PREFIX, 1), copy);
     }
@@ -29,7 +31,8 @@ pub(super) fn add(paths: &mut Paths) {
 fn leave_json(operation: &mut Operation) {
     if let Some(RefOr::T(body)) = &mut operation.request_body {
         body.content = std::mem::take(&mut body.content).into_values().map(|it| (JSON.to_owned(), it)).collect();
-        (body.description, body.extensions) = (None, None);
+        body.description = None;
+        body.extensions = None;
     }
     for (_, response) in operation.responses.responses.iter_mut().filter(|(status, _)| status.starts_with('2')) {
         let RefOr::T(response) = response else { continue };

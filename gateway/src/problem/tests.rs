@@ -57,9 +57,12 @@ const REJECTIONS: [Rejection; 8] = [
 ];
 
 async fn render(problem: &Problem, method: Method, format: ProblemFormat) -> (Response<()>, Vec<u8>) {
-    let (instance, request_id, zxid) = ("/v1/znodes/a", "r-1", Some(Hex(0x10)));
+    let instance = "/v1/znodes/a";
+    let request_id = "r-1";
+    let zxid = Some(Hex(0x10));
     let is_idempotent = method.is_safe();
-    let (has_token, uses_tokens) = (false, false);
+    let has_token = false;
+    let uses_tokens = false;
     let context = RequestContext { instance, request_id, zxid, is_idempotent, has_token, uses_tokens, format };
     let mut response = problem.clone().into_response();
     problem.render(&context, &mut response);

@@ -133,7 +133,8 @@ impl Upload<'_> {
     }
 
     async fn read_with_account(&mut self, gateway: &Gateway) -> Result<BodyPermit, Problem> {
-        let (closed, (address, version)) = (CancellationToken::new(), gateway.peer.unzip());
+        let closed = CancellationToken::new();
+        let (address, version) = gateway.peer.unzip();
         let close = closed.clone();
         let account = self.config.flow.open(address, move |_| close.cancel());
         let reading = async {
@@ -165,7 +166,9 @@ impl Upload<'_> {
                 frame.map_err(|error| Problem::bad_arguments(format!("the body could not be read: {error}")))?;
             // Trailers are ignored.
             let data = frame.into_data().unwrap_or_default();
-            account.inspect(|account| account.record_progress(Inbound, data.len()));
+            if let Some(account) = account {
+                account.record_progress(Inbound, data.len());
+            }
             self.push(data)?;
         }
         Ok(false)

@@ -60,7 +60,8 @@ impl Message {
     }
 
     pub(crate) fn own(bytes: Bytes) -> Message {
-        let (parts_bytes, parts) = (bytes.len(), [Part { unsent: bytes, value: None }].into());
+        let parts_bytes = bytes.len();
+        let parts = [Part { unsent: bytes, value: None }].into();
         Message { parts, parts_bytes, own_bytes: parts_bytes, tail: Vec::new() }
     }
 
@@ -117,7 +118,8 @@ impl Message {
 
     fn close_tail(&mut self) {
         if !self.tail.is_empty() {
-            (self.parts_bytes, self.own_bytes) = (self.len(), self.own_bytes());
+            self.own_bytes = self.own_bytes();
+            self.parts_bytes = self.len();
             self.parts.push_back(Part { unsent: std::mem::take(&mut self.tail).into(), value: None });
         }
     }

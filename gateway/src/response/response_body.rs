@@ -70,7 +70,8 @@ impl ResponseBody {
         content: Content,
         is_compressed: bool,
     ) -> ResponseBody {
-        let (config, is_download) = (&gateway.config, matches!(content, Content::Download(_)));
+        let config = &gateway.config;
+        let is_download = matches!(content, Content::Download(_));
         let (message, source) = match content {
             Content::Whole(message) => (message, None),
             Content::Events(source) | Content::Download(source) => (Message::default(), Some(source)),
@@ -81,7 +82,9 @@ impl ResponseBody {
             if let Some(sending) = body.upgrade().and_then(|body| body.lock().take()) {
                 sending.waker.wake();
             }
-            connection.iter().filter(|_| !is_http2).for_each(Connection::abort);
+            if !is_http2 && let Some(connection) = &connection {
+                connection.abort();
+            }
         });
         if source.is_some() {
             account.hold_place(if is_download { StreamKind::Ordinary } else { StreamKind::Subscriber }, None);
@@ -146,7 +149,8 @@ impl Sending {
                 None => self.source = None,
                 Some(Err(error)) => {
                     // Without the end of the gzip stream, the client notices that the body is truncated.
-                    (self.source, self.gzip) = (None, None);
+                    self.source = None;
+                    self.gzip = None;
                     return Poll::Ready(Some(Err(error)));
                 }
             }
@@ -162,7 +166,8 @@ impl Sending {
         self.message = message;
         // Small events need no more memory together than one by one.
         if self.message.len() > UNMETERED_BYTES && self.message.has_large_part() {
-            let (account, tenant) = (self.account.clone(), self.tenant.clone());
+            let account = self.account.clone();
+            let tenant = self.tenant.clone();
             // A long text is made of deliveries for which a server holds memory until it is sent, so it must not wait.
             let may_wait = !self.is_download && self.message.own_bytes() <= UNMETERED_BYTES;
             let bytes = self.reservation_bytes();

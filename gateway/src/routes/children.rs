@@ -169,6 +169,6 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
 
 /// Returns the token for the page after `page`, if there is one.
 pub(super) fn next_page_token(path: &str, page: &Children) -> Option<String> {
-    let last = page.children.last().filter(|_| page.more)?;
-    Some(page_token::encode(path, &last.name))
+    let last = page.children.last()?;
+    page.more.then(|| page_token::encode(path, &last.name))
 }

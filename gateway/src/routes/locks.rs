@@ -127,10 +127,14 @@ pub(crate) async fn acquire(ForCaller(gateway): ForCaller, request: Request) -> 
     if parameters.keep_place {
         call = call.keep_place();
     }
-    let waiting = parts.extensions.get::<Connection>().filter(|_| !wait.is_zero()).cloned();
+    let waiting = if wait.is_zero() { None } else { parts.extensions.get::<Connection>().cloned() };
     let _probing = waiting.as_ref().map(|connection| connection.prober().begin());
     // Otherwise the idle connections of a refused crowd would take the memory that is left for other clients.
-    let retire = || waiting.iter().for_each(Connection::retire);
+    let retire = || {
+        if let Some(connection) = &waiting {
+            connection.retire();
+        }
+    };
     let _permit = (!wait.is_zero()).then(|| gateway.acquire_wait_permit()).transpose().inspect_err(|_| retire())?;
     let acquired =
         if wait.is_zero() { call.await } else { wait_as_stream(&gateway, parts, call.into_future()).await? };

@@ -84,7 +84,8 @@ pub(crate) async fn check_ready(gateway: &Gateway) -> Result<(), Problem> {
     match status {
         Ok(status) if status.serving => Ok(()),
         Ok(status) => {
-            let (server, reason) = (status.header.server_id, describe_unready(&status));
+            let server = status.header.server_id;
+            let reason = describe_unready(&status);
             Err(Problem::new(Reason::Unavailable, format!("server {server} does not accept writes: {reason}")))
         }
         Err(error) if matches!(error.reason(), Reason::AuthFailed | Reason::NoAuth) => check_health(gateway).await,

@@ -112,7 +112,8 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
         Some(Target::Data) => call.data_only(),
     };
     let matches = znode_stream::start(&gateway, &path, call.send()).await?;
-    let (zxid, format) = (matches.zxid(), Format::accepted(&parts.headers));
+    let zxid = matches.zxid();
+    let format = Format::accepted(&parts.headers);
     let empty = SearchDocument { path: &path, zxid: Hex(zxid), znodes: Vec::new(), truncated: false, unreadable: None };
     Ok(Encoder::new(format, &empty, zxid, limit.into(), write_match).respond(&gateway, matches, permit))
 }

@@ -115,7 +115,10 @@ pub(crate) async fn list(ForCaller(gateway): ForCaller, uri: Uri) -> Result<Resp
     let document = SessionsPage {
         sessions: page.sessions.iter().map(SessionDocument::from).collect(),
         total: page.total,
-        next_page_token: page.sessions.last().filter(|_| page.more).map(|last| page_token::encode_id(LIST, last.id)),
+        next_page_token: match page.sessions.last() {
+            Some(last) if page.more => Some(page_token::encode_id(LIST, last.id)),
+            _ => None,
+        },
     };
     Ok(ResponseBuilder::at_newest_zxid(&gateway, StatusCode::OK).no_store().json(&document).finish())
 }

@@ -71,7 +71,8 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
     let snapshot = gateway.client.snapshot().options(options).send().await?;
     let name = format!("attachment; filename=\"quorate-{}.snapshot\"", Hex(snapshot.zxid));
     let name = HeaderValue::try_from(name).expect("a number is visible ASCII");
-    let (zxid, bytes) = (snapshot.zxid, snapshot.bytes);
+    let zxid = snapshot.zxid;
+    let bytes = snapshot.bytes;
     let counted = (gateway.config.metrics.start_stream(), permit);
     let pieces = snapshot.map(move |piece| {
         let _until_the_end = &counted;

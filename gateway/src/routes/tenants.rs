@@ -223,8 +223,8 @@ pub(super) fn name_in(uri: &Uri) -> &str {
 
 /// Returns the token for the page after `page`, if there is one.
 fn next_page_token(page: &TenantPage) -> Option<String> {
-    let last = page.tenants.last().filter(|_| page.more)?;
-    Some(page_token::encode(PREFIX, &last.name))
+    let last = page.tenants.last()?;
+    page.more.then(|| page_token::encode(PREFIX, &last.name))
 }
 
 /// Starts a response with a tenant and its entity tag.

@@ -204,7 +204,8 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
             Format::Lines => out.push_json_with(&LineDocument::Znode(document), &values),
         }
     };
-    let (zxid, limit) = (tree.zxid(), parameters.limit.unwrap_or(u64::MAX));
+    let zxid = tree.zxid();
+    let limit = parameters.limit.unwrap_or(u64::MAX);
     let empty = TreeDocument { path: &path, zxid: Hex(zxid), znodes: Vec::new(), truncated: false };
     Ok(Encoder::new(Format::accepted(&parts.headers), &empty, zxid, limit, write).respond(&gateway, tree, permit))
 }

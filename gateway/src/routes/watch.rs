@@ -111,7 +111,8 @@ impl WatchParameters {
 
 /// Parses `500ms`, `30s` or `1m`.
 pub(super) fn parse_wait(text: &str) -> Result<Duration, Problem> {
-    let Some(wait) = quorate_text::duration::parse(text, &["ms", "s", "m"]).filter(|_| !text.starts_with('+')) else {
+    let wait = if text.starts_with('+') { None } else { quorate_text::duration::parse(text, &["ms", "s", "m"]) };
+    let Some(wait) = wait else {
         return Err(Problem::bad_arguments(format!("invalid wait {text:?}: send a time such as 500ms, 30s or 1m")));
     };
     if wait > WAIT_MAX {
@@ -270,7 +271,7 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
     let (format, wait) = parameters.format(&parts.headers)?;
     let start_point = StartPoint::parse(&parameters, &parts.headers)?;
     let is_local = parameters.consistency == Some(options::Consistency::Local);
-    let consistency = parameters.consistency.filter(|_| !is_local);
+    let consistency = if is_local { None } else { parameters.consistency };
     let options = options::parse_read(config, &parts.headers, consistency)?;
     let subscriber = gateway.admit_subscriber(&parts, parameters.path.len())?;
     lent_permits::give_back(&parts);
@@ -288,7 +289,8 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
     let client = gateway.client_for_timeline(start_point.timeline());
     // The gateway's own certificate is no reason for a reset at another gateway.
     let names_caller = config.passes_tokens || config.passes_passwords && parts.headers.contains_key(AUTHORIZATION);
-    let (mut checks_caller, mut earlier_caller) = (true, None);
+    let mut checks_caller = true;
+    let mut earlier_caller = None;
     let (watches, encoder, zxid) = loop {
         let builders = parameters.path.iter().enumerate().map(|(index, path)| {
             let watch = client.watch(path).kind(kind).options(options.clone());
@@ -311,7 +313,9 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
         });
         let mut encoder = EventEncoder::new(tracked.collect(), format, config).naming_caller(names_caller);
         if start_point == StartPoint::Reset {
-            (0..encoder.watch_count()).for_each(|index| encoder.push(index, WatchEvent::Reset));
+            for index in 0..encoder.watch_count() {
+                encoder.push(index, WatchEvent::Reset);
+            }
         }
         let may_need_turn = matches!(start_point, StartPoint::Initial | StartPoint::Reset | StartPoint::Resume(..));
         let started = tokio::select! {
@@ -351,7 +355,8 @@ async fn denial_decides(gateway: &Gateway, parameters: &WatchParameters) -> bool
 
 /// Returns when a watch has taken too long to start. At a server that works, an initial state may wait for its turn.
 async fn give_up_start(gateway: &Gateway, may_need_turn: bool) -> Problem {
-    let (mut waited, step) = (Duration::ZERO, gateway.config.request_timeout);
+    let mut waited = Duration::ZERO;
+    let step = gateway.config.request_timeout;
     loop {
         time::sleep(step).await;
         waited += step;

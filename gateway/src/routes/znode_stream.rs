@@ -137,7 +137,8 @@ impl<W> Encoder<W> {
         S: Znodes<Item = Result<T, Error>>,
         W: Fn(&mut Message, &T, Format) + Send + Unpin + 'static,
     {
-        let (zxid, content_type) = (self.zxid, if self.format == Format::Lines { NDJSON_TYPE } else { JSON_TYPE });
+        let zxid = self.zxid;
+        let content_type = if self.format == Format::Lines { NDJSON_TYPE } else { JSON_TYPE };
         let _counted = (gateway.config.metrics.start_stream(), permit);
         let content = Content::Download(Box::new(ZnodeStream { znodes, encoder: self, has_ended: false, _counted }));
         let response = ResponseBuilder::new(gateway, StatusCode::OK, zxid).content(content_type, content);

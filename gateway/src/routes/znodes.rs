@@ -175,7 +175,9 @@ async fn read(gateway: &Gateway, path: &str, options: CallOptions, headers: &Hea
     let response = ResponseBuilder::with_stat(gateway, status, found.zxid, &found.stat, representation);
     let raw_type = representation::raw_type(headers, found.data.as_deref().unwrap_or_default());
     let mut response = set_body(response, representation, raw_type, path, found.data, &found.stat).finish();
-    admitted.map(|admitted| response.extensions_mut().insert(admitted));
+    if let Some(admitted) = admitted {
+        response.extensions_mut().insert(admitted);
+    }
     Ok(response)
 }
 
@@ -371,7 +373,8 @@ pub(crate) async fn post(ForCaller(gateway): ForCaller, request: Request) -> Res
         path::from_url(parts.uri.path(), PREFIX)?
     };
     // A create supports neither `?version=` nor entity tags.
-    let (version, current) = (None, None);
+    let version = None;
+    let current = None;
     let condition = Condition::parse(&parts.headers, version, current)?;
     if !matches!(condition, Condition::None | Condition::Absent) {
         return Err(Problem::bad_arguments("unsupported condition: a create accepts only If-None-Match: *"));
@@ -447,7 +450,7 @@ struct ResponseContent {
 impl ResponseContent {
     fn of(headers: &HeaderMap, data: &Option<Bytes>) -> ResponseContent {
         let preference = Preference::of(headers);
-        let data = data.clone().filter(|_| preference == Preference::Representation);
+        let data = if preference == Preference::Representation { data.clone() } else { None };
         let raw_type = representation::raw_type(headers, data.as_deref().unwrap_or_default());
         ResponseContent { preference, representation: Representation::accepted(headers), data, raw_type }
     }

@@ -112,7 +112,8 @@ impl AsyncWrite for TimeoutStream {
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         // An event and its framing: the system takes one piece faster than three.
-        let (mut joined, bytes) = ([0; JOINED_BYTES_MAX], slices.iter().map(|slice| slice.len()).sum());
+        let mut joined = [0; JOINED_BYTES_MAX];
+        let bytes = slices.iter().map(|slice| slice.len()).sum();
         if bytes <= JOINED_BYTES_MAX {
             let bytes = io::Write::write_vectored(&mut &mut joined[..bytes], slices)?;
             return self.poll_write(context, &joined[..bytes]);

@@ -112,7 +112,8 @@ async fn watch_parameters_are_forwarded() {
     let fake = server();
     let gateway = gateway(&fake);
     let by_default = v1::WatchCreate { kind: v1::WatchKind::Node.into(), ..Default::default() };
-    let (recursive, children) = (v1::WatchKind::Recursive.into(), v1::WatchKind::Children.into());
+    let recursive = v1::WatchKind::Recursive.into();
+    let children = v1::WatchKind::Children.into();
     for (query, expected) in [
         ("path=/a&recursive=true", v1::WatchCreate { kind: recursive, ..by_default.clone() }),
         (
@@ -309,7 +310,8 @@ async fn unread_streams_end_for_a_refused_one_without_affecting_others() {
 async fn open_streams_are_limited_and_counted() {
     let config = Config { subscribers: quorate_net::subscribers::Subscribers::new(1, None), ..Config::default() };
     let router = crate::router_for_each_thread(server().builder(), config, |metrics| metrics);
-    let (gateway, of_other_thread) = (router(), router());
+    let gateway = router();
+    let of_other_thread = router();
     let reader = Reader::open(&of_other_thread, request("GET", "/v1/watch?path=/a")).await;
     assert_eq!(get(&gateway, "/v1/watch?path=/a").await.status_and_code(), (429, "THROTTLED".to_owned()));
     assert_eq!(open_streams(&gateway).await, "1");

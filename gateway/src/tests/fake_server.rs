@@ -71,9 +71,13 @@ struct Script {
 impl FakeServer {
     fn new(replies: Box<Replies>, watch_items: Box<WatchItems>) -> FakeServer {
         let open_watch_streams = AtomicUsize::new(0);
-        let (operations, watches, tree_requests) = (Mutex::default(), Mutex::default(), Mutex::default());
-        let (reconfigurations, restores) = (Mutex::default(), Mutex::default());
-        let (tenant_requests, credentials) = (Mutex::default(), Mutex::default());
+        let operations = Mutex::default();
+        let watches = Mutex::default();
+        let tree_requests = Mutex::default();
+        let reconfigurations = Mutex::default();
+        let restores = Mutex::default();
+        let tenant_requests = Mutex::default();
+        let credentials = Mutex::default();
         FakeServer(Arc::new(Script {
             replies,
             watch_items,
@@ -370,13 +374,15 @@ impl ClusterService for FakeServer {
         request: Request<v1::ReconfigureRequest>,
     ) -> Result<Response<v1::ReconfigureResponse>, Status> {
         let request = request.into_inner();
-        let (serving, version) = (self.0.serving, request.version);
+        let serving = self.0.serving;
+        let version = request.version;
         self.0.reconfigurations.lock().unwrap().push(request);
         match version {
             _ if !serving => Err(error_status(tonic::Code::Unavailable, "UNAVAILABLE")),
             Some(version) if version != CONFIG_VERSION => Err(error_status(tonic::Code::Aborted, "BAD_VERSION")),
             _ => {
-                let (participant, observer) = (v1::Membership::Participant.into(), v1::Membership::Observer.into());
+                let participant = v1::Membership::Participant.into();
+                let observer = v1::Membership::Observer.into();
                 let spec = v1::MemberSpec { server_id: 4, membership: observer, address: Some(address()) };
                 let members = vec![v1::MemberSpec { server_id: 1, membership: participant, address: None }, spec];
                 Ok(Response::new(v1::ReconfigureResponse { header: header(), version: CONFIG_VERSION + 5, members }))
@@ -422,7 +428,9 @@ impl ClusterService for FakeServer {
         request: Request<Streaming<v1::RestoreRequest>>,
     ) -> Result<Response<v1::RestoreResponse>, Status> {
         use v1::restore_request::Part;
-        let (mut requests, mut file, mut force_cluster) = (request.into_inner(), Vec::new(), false);
+        let mut requests = request.into_inner();
+        let mut file = Vec::new();
+        let mut force_cluster = false;
         while let Some(request) = requests.message().await? {
             match request.part {
                 Some(Part::Head(head)) => {

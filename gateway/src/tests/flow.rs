@@ -115,7 +115,8 @@ async fn read_events(config: Config, values: Vec<Bytes>) -> (FakeServer, Body) {
     let mut missing_bytes = values.iter().map(Bytes::len).sum::<usize>() / 3 * 4;
     let fake = FakeServer::with_watch_items(move |_| {
         let events = values.iter().zip(2..).map(|(value, zxid)| {
-            let (r#type, path) = (v1::EventType::Changed.into(), "/a".to_owned());
+            let r#type = v1::EventType::Changed.into();
+            let path = "/a".to_owned();
             v1::Event { zxid, r#type, path, stat: Some(STAT), data: Some(value.clone()), ..Default::default() }
         });
         let created = v1::WatchCreated { zxid: 1, ..Default::default() };

@@ -98,7 +98,8 @@ async fn caller_gets_half_of_the_free_requests() {
         let config = Config { requests_max: 4, passes_tokens: true, passes_passwords: true, ..Config::default() };
         let gateway = router(znode_server().requiring_tokens().builder(), config);
         for stalled in &credentials[..2] {
-            let (gateway, put) = (gateway.clone(), request_of(stalled, "PUT"));
+            let gateway = gateway.clone();
+            let put = request_of(stalled, "PUT");
             let body = StreamBody::new(stream::pending::<Result<Frame<Bytes>, Infallible>>().boxed());
             tokio::spawn(async move { send(&gateway, put, Body::new(body)).await });
         }
@@ -113,7 +114,8 @@ async fn caller_gets_half_of_the_free_requests() {
 #[tokio::test]
 async fn rate_limit_of_a_tenant_is_reported_at_once() {
     let fake = FakeServer::with_replies(|_| {
-        let (reason, name) = (v1::ErrorReason::Throttled.into(), Some("TENANT_THROTTLED".to_owned()));
+        let reason = v1::ErrorReason::Throttled.into();
+        let name = Some("TENANT_THROTTLED".to_owned());
         Reply::Error(v1::Error { reason, name, retry_after_ms: Some(1_200), ..Default::default() })
     });
     let fake = fake.requiring_tokens();

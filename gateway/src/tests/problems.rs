@@ -101,7 +101,8 @@ async fn every_server_error_has_a_status() {
         // that limit would end with another error.
         let is_retried = matches!(reason, v1::ErrorReason::Throttled | v1::ErrorReason::Unavailable);
         let request_timeout = Duration::from_millis(if is_retried { 1_000 } else { 10_000 });
-        let (message, retry_after_ms) = (reason.as_str_name().to_owned(), is_retried.then_some(2_000));
+        let message = reason.as_str_name().to_owned();
+        let retry_after_ms = is_retried.then_some(2_000);
         let error = v1::Error { reason: number, message, retry_after_ms, ..Default::default() };
         let fake = FakeServer::with_replies(move |_| v1::channel_reply::Result::Error(error.clone()));
         let gateway = router(fake.builder(), Config { request_timeout, ..Config::default() });
@@ -175,7 +176,8 @@ async fn valid_request_id_is_kept() {
         response.header("x-request-id").to_owned()
     };
     assert_eq!(returned_id("checkout-7/a.b").await, "checkout-7/a.b");
-    let (first, second) = (returned_id("").await, returned_id("").await);
+    let first = returned_id("").await;
+    let second = returned_id("").await;
     assert!(!first.is_empty() && first != second);
     for invalid in ["a b", "a\"b", "<b>", &"x".repeat(129), "a\tb"] {
         assert_ne!(returned_id(invalid).await, invalid);

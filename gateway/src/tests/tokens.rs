@@ -185,7 +185,8 @@ async fn caches_keep_responses_for_their_caller() {
 #[tokio::test]
 async fn event_stream_ends_when_its_token_expires() {
     let fake = FakeServer::with_watch_items(|_| {
-        let (reason, name) = (v1::ErrorReason::AuthFailed.into(), Some("TOKEN_EXPIRED".to_owned()));
+        let reason = v1::ErrorReason::AuthFailed.into();
+        let name = Some("TOKEN_EXPIRED".to_owned());
         let error = Some(v1::Error { reason, name, ..Default::default() });
         let created = Item::Created(v1::WatchCreated { zxid: 0x10, ..Default::default() });
         vec![created, Item::Canceled(v1::WatchCanceled { error, ..Default::default() })]

@@ -120,7 +120,8 @@ async fn head_checks_existence() {
         let gateway = gateway(&fake);
         let [get, head] =
             ["GET", "HEAD"].map(|method| send(&gateway, request(method, "/v1/znodes/a").header("accept", accept), ""));
-        let (get, head) = (get.await, head.await);
+        let get = get.await;
+        let head = head.await;
         assert_eq!(head.header("content-length"), get.body.len().to_string(), "{accept}");
         let names = ["content-type", "etag", "vary", "quorate-data-null"];
         assert_eq!(names.map(|name| head.header(name)), names.map(|name| get.header(name)), "{accept}");

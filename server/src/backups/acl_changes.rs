@@ -20,11 +20,12 @@ pub(super) fn describe(mut present: Tree, root: &str, restored: &Tree, from: &st
     // Without one of the two znodes, the servers refuse the restore.
     let Some(mut walk) = restored.stat(from).and(present.walk(view, root)) else { return Vec::new() };
     let changes_with_parent = |at: &str, acl: &Acl, after: &Acl| {
-        let parent = path::parent(at).filter(|_| at != root);
+        let parent = if at == root { None } else { path::parent(at) };
         let of_parent = parent.and_then(|parent| present.acl(parent).zip(restored_acl(parent)));
         of_parent.is_some_and(|parent| grant_the_same(&parent.0, acl) && grant_the_same(&parent.1, after))
     };
-    let (mut warnings, mut others) = (Vec::new(), 0);
+    let mut warnings = Vec::new();
+    let mut others = 0;
     while let Some(WalkItem { path, acl, .. }) = present.walk_next(&mut walk) {
         let is_top = acl.protects_subtree();
         let change = match restored_acl(&path) {

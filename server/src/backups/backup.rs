@@ -66,7 +66,9 @@ impl Backup {
         let write = async |partial: &mut PartialFile| Ok(receive(call, &mut partial.file, &name).await?.0);
         let verified = PartialFile::write(&file, self.force, write).await?;
         report(client).await;
-        series.iter().for_each(|series| series.delete_old(&file));
+        if let Some(series) = &series {
+            series.delete_old(&file);
+        }
         SnapshotDocument::new(&name, &verified).print(printer)
     }
 }

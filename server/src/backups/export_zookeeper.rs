@@ -79,7 +79,8 @@ impl ExportZookeeper {
         let (_, mut tree) = receive(client.snapshot().options(latest), &mut io::sink(), "the state").await?;
         let returning = tree.takeover().filter(|takeover| takeover.phase == Phase::Returning);
         // On the way back, all hosts get the same zxid, so that none has to copy the state of another.
-        let (zxid, returning) = (returning.map_or(tree.applied(), |takeover| takeover.since), returning.is_some());
+        let zxid = returning.map_or(tree.applied(), |takeover| takeover.since);
+        let returning = returning.is_some();
         let (mut summary, acls) = survey(&mut tree, zxid);
         summary.returning = returning;
         self.check(&tree, &summary)?;
@@ -93,7 +94,10 @@ impl ExportZookeeper {
             summary.file = Some(file.display().to_string());
         }
         summary.print(printer)?;
-        if let Some(problem) = check_writable(&dir).err().filter(|_| self.dry_run && !printer.is_json()) {
+        if let Some(problem) = check_writable(&dir).err()
+            && self.dry_run
+            && !printer.is_json()
+        {
             printer.line(&format!("warning   {problem}"))?;
         }
         if self.dry_run && !self.keep_lifetimes && !self.drop_lifetimes && !printer.is_json() {
@@ -140,7 +144,8 @@ impl ExportZookeeper {
             out.write_all(&encoder.take())?;
         }
         // ZooKeeper's followers add a missing one, but its leader does not. Its data is for ZooKeeper to fill in.
-        let (acl, stat) = (ids[&config_acl()], StoredStat { aversion: -1, ..StoredStat::default() });
+        let acl = ids[&config_acl()];
+        let stat = StoredStat { aversion: -1, ..StoredStat::default() };
         encoder.put_znode(&StoredZnode { path: CONFIG.into(), data: Some(b""), acl, stat });
         out.write_all(&encoder.finish())?;
         out.flush()
@@ -192,7 +197,8 @@ fn exported_znodes(tree: &mut Tree) -> impl Iterator<Item = WalkItem> {
 /// Counts the znodes. Also returns their distinct ACLs, except the open one.
 fn survey(tree: &mut Tree, zxid: Zxid) -> (Summary, Vec<Acl>) {
     let mut summary = Summary { zxid: zxid.to_string(), sessions: tree.session_count() as u64, ..Summary::default() };
-    let (mut acls, mut known) = (vec![config_acl()], HashSet::from([config_acl()]));
+    let mut acls = vec![config_acl()];
+    let mut known = HashSet::from([config_acl()]);
     for WalkItem { acl, kind, data, .. } in exported_znodes(tree) {
         summary.largest_data_bytes = summary.largest_data_bytes.max(data.map_or(0, |data| data.len()));
         summary.znodes += 1;

@@ -88,7 +88,8 @@ impl PointInTimeState {
             None => Base::newest_snapshot(dir, &log, limit)?.ok_or_else(|| too_old(dir, &log, limit))?,
         };
         base.check_log_continues(dir, &log)?;
-        let (zxid, time_ms) = (base.position().zxid, base.tree.last_time_ms());
+        let zxid = base.position().zxid;
+        let time_ms = base.tree.last_time_ms();
         let too_new = |name: &str| {
             let time = rfc3339(time_ms);
             Failure::Other(format!("{name} is too new: it has the state at {zxid}, from {time}. Use an older backup"))
@@ -160,7 +161,8 @@ impl ReplayLimit {
         let mut parts = logs::open(dir)?;
         let Some(damage) = parts.iter().find_map(ReadOnlyLog::damage).cloned() else { return Ok(parts.swap_remove(0)) };
         for index in 0..parts.len() {
-            let (part, last) = (&parts[index], parts[index].last().zxid);
+            let part = &parts[index];
+            let last = parts[index].last().zxid;
             let reaches_limit = match self.requested_zxid() {
                 Some(requested) => requested <= last,
                 None => self.to_time.is_some() && self.last_zxid(dir, part)? < last,
@@ -190,7 +192,8 @@ impl ReplayLimit {
         let Some(time) = self.to_time else { return Ok(last) };
         // Txn times go back when a leader's clock was ahead and is corrected. So the replay ends with the last txn
         // whose time is not later than the requested one.
-        let (mut later, mut failed) = (None, None);
+        let mut later = None;
+        let mut failed = None;
         logs::visit(dir, log, Zxid::ZERO, |frame| {
             match time_of(&frame) {
                 Ok(Some(at)) if at > time => drop(later.get_or_insert(frame.zxid())),
@@ -271,10 +274,13 @@ impl Base {
 
     /// Checks that the log continues from this state.
     fn check_log_continues(&self, dir: &Path, log: &ReadOnlyLog<RealDisk>) -> Result<(), Failure> {
-        let (name, at, dir) = (&self.name, self.position(), dir.display());
-        let (start, last) = (log.start().zxid, log.last().zxid);
-        let (snapshot_cluster, log_cluster) =
-            (self.header.as_ref().map(|header| header.cluster_id), log.meta().cluster_id);
+        let name = &self.name;
+        let at = self.position();
+        let dir = dir.display();
+        let start = log.start().zxid;
+        let last = log.last().zxid;
+        let snapshot_cluster = self.header.as_ref().map(|header| header.cluster_id);
+        let log_cluster = log.meta().cluster_id;
         let problem = if snapshot_cluster.is_some_and(|snapshot_cluster| snapshot_cluster != log_cluster) {
             format!("{name} and the log in {dir} belong to different ensembles")
         } else if at.zxid < start {
@@ -305,7 +311,9 @@ impl Base {
             |SnapshotHeader { position, epochs, config, .. }| SnapshotBase { position, epochs, configs: config },
         );
         let mut history = quorate_zab::History::from_snapshot(&base);
-        let (mut with, mut without, mut failed) = (None, None, None);
+        let mut with = None;
+        let mut without = None;
+        let mut failed = None;
         logs::visit(dir, log, Zxid(base.position.zxid.0 + 1), |frame| {
             let is_txn = frame.kind() == FrameKind::Txn;
             if frame.zxid() > limit {
@@ -337,7 +345,8 @@ impl Base {
         let own_id = log.meta().server_id;
         let commits_alone = history.configs().is_some_and(|configs| configs.is_quorum(|server| server == own_id));
         if !commits_alone && log.commit() < position.zxid {
-            let (dir, commit) = (dir.display(), log.commit());
+            let dir = dir.display();
+            let commit = log.commit();
             print_message(format_args!("-- the log in {dir} does not show whether txns after {commit} were committed"));
         }
         let header = SnapshotHeader { cluster_id: log.meta().cluster_id, position, epochs, config };
@@ -387,7 +396,8 @@ mod tests {
         let mut frames = vec![Frame::encode(FrameKind::Marker, Zxid::new(Epoch(1), 0), 0, &leader_and_configs)];
         for time_ms in times_ms {
             let body = TxnBody::Ops { kind: RequestKind::Single, ops: std::iter::once(TxnOp::Check).collect() };
-            let (session, route) = (SessionId::NONE, Route::default());
+            let session = SessionId::NONE;
+            let route = Route::default();
             let txn = Txn { time_ms: *time_ms, session, request: None, route, author: None, body };
             let last = frames.last().unwrap();
             frames.push(Frame::encode(FrameKind::Txn, last.zxid().next(), last.chain(), &txn.encode()));
@@ -398,7 +408,8 @@ mod tests {
     #[test]
     fn replay_continues_from_backup_with_a_later_time() {
         let dir = tempfile::tempdir().unwrap();
-        let (log, backup) = (dir.path().join("data"), dir.path().join("backup"));
+        let log = dir.path().join("data");
+        let backup = dir.path().join("backup");
         // The clock was ahead at the second txn.
         write_log(&log, &[1_000, 9_000, 2_000, 3_000]);
         let second = ReplayLimit { before: None, to: Some(Zxid::new(Epoch(1), 2)), to_time: None };

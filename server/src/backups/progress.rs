@@ -25,7 +25,8 @@ impl Progress {
         if self.is_terminal && (is_due || self.bytes == self.total_bytes) {
             self.updated = Some(Instant::now());
             let end = if self.bytes == self.total_bytes { "\n" } else { "" };
-            let (done, total) = (self.bytes / 1024, self.total_bytes / 1024);
+            let done = self.bytes / 1024;
+            let total = self.total_bytes / 1024;
             // Progress is optional, so errors are ignored.
             let _ = write!(io::stderr(), "\r{done} of {total} KiB{end}");
         }

@@ -54,7 +54,8 @@ struct ReplayDocument<'a> {
 
 impl Replay {
     pub(super) async fn run(self, printer: &mut Printer) -> Result<(), Failure> {
-        let (out, force) = (self.out.clone(), self.force);
+        let out = self.out.clone();
+        let force = self.force;
         let name = out.display().to_string();
         let (summary, verified) = PartialFile::write(&out, force, async |partial| {
             let path = partial.path.clone();

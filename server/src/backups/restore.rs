@@ -119,7 +119,8 @@ impl Restore {
             (Some(dir), file) => {
                 let state = PointInTimeState::rebuild(file.as_deref(), dir, &self.until)?;
                 let warnings = self.acl_warnings(client, &state.tree, tenant.as_deref()).await;
-                let (verified, (summary, chunks)) = (state.verified.clone(), state.into_chunks());
+                let verified = state.verified.clone();
+                let (summary, chunks) = state.into_chunks();
                 (verified, Some(summary), warnings, Box::new(chunks) as Chunks)
             }
             (None, Some(file)) => {
@@ -134,11 +135,15 @@ impl Restore {
         };
         if !self.yes {
             let lines = summary.iter().flat_map(ReplaySummary::lines).chain(backup.lines());
-            lines.for_each(|line| print_message(escape_line(&line)));
+            for line in lines {
+                print_message(escape_line(&line));
+            }
         }
         // A script expects only JSON on standard error, and finds the warnings in the result.
         if !(self.yes && printer.is_json()) {
-            warnings.iter().for_each(|warning| print_message(format_args!("warning: {}", escape_line(warning))));
+            for warning in &warnings {
+                print_message(format_args!("warning: {}", escape_line(warning)));
+            }
         }
         let replaced = match &tenant {
             None => "replacing the whole state of the ensemble with the state above".to_owned(),

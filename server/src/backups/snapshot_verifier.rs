@@ -40,7 +40,8 @@ pub(super) struct VerifiedSnapshot {
 
 impl SnapshotVerifier {
     pub(super) fn new() -> Result<SnapshotVerifier, Failure> {
-        let (parser, decoder) = (SnapshotParser::default(), SnapshotDecoder::new(random_u64()?));
+        let parser = SnapshotParser::default();
+        let decoder = SnapshotDecoder::new(random_u64()?);
         Ok(SnapshotVerifier { parser, decoder, header: None, footer: None })
     }
 

@@ -86,7 +86,8 @@ impl StatusTable {
         for row in rows {
             write!(out, "{LINE_BEGIN}  {:>6}  {:<22}", row.server, row.describe())?;
             if let Some(Status { header, znodes, sessions, .. }) = row.status() {
-                let (zxid, behind) = (format!("{:#x}", header.zxid), behind(newest, header.zxid));
+                let zxid = format!("{:#x}", header.zxid);
+                let behind = behind(newest, header.zxid);
                 write!(out, " {:>5}  {zxid:<12} {behind:>6} {znodes:>9} {sessions:>8}", header.epoch)?;
             }
             write!(out, "{LINE_END}")?;

@@ -37,7 +37,9 @@ pub(super) fn write(
     let salt = Salt(random_u64()?);
     let bootstrap = Bootstrap::new(disk.clone(), identity.cluster, identity.server, salt);
     let bootstrap = bootstrap.map_err(|error| failed(&error))?;
-    let (zxid, digest, znodes) = (tree.applied(), tree.digest(), tree.znode_count() as u64);
+    let zxid = tree.applied();
+    let digest = tree.digest();
+    let znodes = tree.znode_count() as u64;
     let header = SnapshotHeader {
         cluster_id: identity.cluster,
         position: LogPosition { zxid, chain: chain_hash(digest) },

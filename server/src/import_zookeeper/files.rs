@@ -87,7 +87,9 @@ fn data_files(dir: &Path, prefix: &str) -> Result<Vec<DataFile>, Failure> {
             let digits = name.strip_prefix(prefix).and_then(|rest| rest.split('.').next());
             if let Some(zxid) = digits.and_then(|digits| u64::from_str_radix(digits, 16).ok()).map(Zxid) {
                 let metadata = entry.metadata()?;
-                let (path, bytes, modified) = (entry.path(), metadata.len(), metadata.modified().ok());
+                let path = entry.path();
+                let bytes = metadata.len();
+                let modified = metadata.modified().ok();
                 files.push(DataFile { path, name, zxid, bytes, modified });
             }
         }

@@ -85,7 +85,9 @@ impl History {
     }
 
     fn new(state: State, last: Zxid) -> History {
-        let (read, notes, doubts) = (Vec::new(), Vec::new(), Vec::new());
+        let read = Vec::new();
+        let notes = Vec::new();
+        let doubts = Vec::new();
         History { state, last, read, notes, doubts, digest: None, consistent_from: last }
     }
 

@@ -123,7 +123,8 @@ impl Summary {
         match written {
             None => lines.push("nothing was written".to_owned()),
             Some((dir, identity)) => {
-                let (dir, server) = (dir.display(), identity.server);
+                let dir = dir.display();
+                let server = identity.server;
                 lines.push(format!("written  {dir}, for server {server}; read back and compared"));
             }
         }

@@ -53,7 +53,8 @@ pub(super) fn print_addresses(config: &Config, addresses: &Addresses, out: &mut 
                 writeln!(out, "  console {url}/console/")?;
             }
             if let Some(address) = zookeeper {
-                let (ip, port) = (address.ip(), address.port());
+                let ip = address.ip();
+                let port = address.port();
                 let host = if ip.is_unspecified() { "localhost".to_owned() } else { ip.to_string() };
                 writeln!(out, "  ZooKeeper {address}      for ZooKeeper clients; try: echo srvr | nc {host} {port}")?;
             }
@@ -88,7 +89,9 @@ mod tests {
     fn printed_addresses(settings: Settings, ip: Ipv4Addr) -> String {
         let config = settings.resolve(std::iter::empty()).unwrap();
         let address = |port| SocketAddr::from((ip, port));
-        let (peer, zookeeper, zookeeper_tls) = (Some(address(3)), Some(address(4)), Some(address(5)));
+        let peer = Some(address(3));
+        let zookeeper = Some(address(4));
+        let zookeeper_tls = Some(address(5));
         let addresses = Addresses {
             http: address(1),
             grpc: address(2),

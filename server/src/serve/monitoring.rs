@@ -85,7 +85,8 @@ impl Listeners {
         client: &Builder,
         gateway: &quorate_gateway::Config,
     ) -> impl Future<Output = ()> + use<> {
-        let (inbox, metrics) = (server.handles().inbox.clone(), server.handles().metrics.clone());
+        let inbox = server.handles().inbox.clone();
+        let metrics = server.handles().metrics.clone();
         let config = quorate_gateway::Config {
             // The host name in the probes of a kubelet is the address of the pod.
             origins: Origins::Any,

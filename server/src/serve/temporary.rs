@@ -64,7 +64,9 @@ impl Temporary {
 impl Drop for Temporary {
     fn drop(&mut self) {
         // Waiting closes the standard input.
-        let _ = self.remover.as_mut().map(Child::wait);
+        if let Some(remover) = &mut self.remover {
+            let _ = remover.wait();
+        }
     }
 }
 

@@ -89,7 +89,7 @@ pub(super) fn choose_collector(configured: Option<&str>) -> Option<String> {
     }
     let configured = configured.filter(|collector| !collector.is_empty()).map(str::to_owned);
     let is_replaced = configured.is_none() || configured == variable("OTEL_EXPORTER_OTLP_ENDPOINT");
-    variable("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT").filter(|_| is_replaced).or(configured)
+    if is_replaced { variable("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT").or(configured) } else { configured }
 }
 
 /// The CA certificate of the collector, by default those of the system, and the certificate of this client.
@@ -157,7 +157,8 @@ impl SpanFields {
         let TraceContext { trace_id, span_id: parent, flags } = self.parent?;
         let span_id = self.span_id.or_else(|| getrandom::u64().ok())?;
         let context = |span_id: u64| {
-            let (trace, span) = (TraceId::from(trace_id), SpanId::from(span_id));
+            let trace = TraceId::from(trace_id);
+            let span = SpanId::from(span_id);
             SpanContext::new(trace, span, TraceFlags::new(flags), false, TraceState::NONE)
         };
         let mut events = SpanEvents::default();

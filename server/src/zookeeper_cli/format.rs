@@ -61,7 +61,8 @@ pub(super) fn hex_dump(data: &[u8]) -> String {
         let hex: String = bytes.iter().map(|byte| format!(" {byte:02x}")).collect();
         let is_visible = |byte: &u8| matches!(byte, b' '..=b'~');
         let text: String = bytes.iter().map(|byte| if is_visible(byte) { char::from(*byte) } else { '.' }).collect();
-        let (offset, hex_width) = (row * DUMP_BYTES, 3 * DUMP_BYTES);
+        let offset = row * DUMP_BYTES;
+        let hex_width = 3 * DUMP_BYTES;
         // Writing to a string cannot fail.
         let _ = write!(dump, "\n|{offset:08x}|{hex:hex_width$} |{text:DUMP_BYTES$}|");
     }

@@ -37,8 +37,12 @@ impl Login {
     pub(super) fn new(properties: &Properties) -> Option<Login> {
         let text = |key: &str| properties.get(key).map(String::as_str).filter(|value| !value.is_empty());
         let is_on = |key: &str| text(key).is_none_or(|value| value.eq_ignore_ascii_case("true"));
-        let file = text("java.security.auth.login.config").filter(|_| is_on("zookeeper.sasl.client"))?;
-        let (file, section) = (jaas_path(file), text("zookeeper.sasl.clientconfig"));
+        if !is_on("zookeeper.sasl.client") {
+            return None;
+        }
+        let file = text("java.security.auth.login.config")?;
+        let file = jaas_path(file);
+        let section = text("zookeeper.sasl.clientconfig");
         let sasl = read(file, section).unwrap_or_else(|reason| {
             print_message(format_args!("continuing without a login: {reason}"));
             None

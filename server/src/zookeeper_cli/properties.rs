@@ -54,7 +54,8 @@ mod tests {
         let properties =
             read("-Ds.location=/keys.jks -Ds.password=secret -Dt.location=/t -Dt.passwordPath=/p", None).unwrap();
         let store = |name| find_store(&properties, name);
-        let (path, password) = ("/keys.jks".into(), Some(Password::Text("secret".to_owned())));
+        let path = "/keys.jks".into();
+        let password = Some(Password::Text("secret".to_owned()));
         assert_eq!(store("s"), Some(Store { path, password }));
         assert_eq!(store("t").and_then(|store| store.password), Some(Password::InFile("/p".into())));
         assert_eq!(store("u"), None);

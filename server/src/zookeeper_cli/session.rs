@@ -246,7 +246,9 @@ impl Session {
             };
             let response = connection.open_session(&request).await?;
             let mut is_logged_in = false;
-            if let Some(tried) = login.filter(|_| response.timeout_ms > 0) {
+            if let Some(tried) = login
+                && response.timeout_ms > 0
+            {
                 // Meanwhile, nothing keeps the session alive.
                 let wait_max =
                     ticket_wait_max.min(Duration::from_millis(response.timeout_ms.unsigned_abs().into()) / 2);
@@ -261,7 +263,7 @@ impl Session {
                 }
             }
             let mut opened = Opened { connection, response, is_logged_in };
-            let credentials = self.read_credentials().filter(|_| opened.response.timeout_ms > 0);
+            let credentials = if opened.response.timeout_ms > 0 { self.read_credentials() } else { None };
             let Some((scheme, text)) = credentials else { return Ok(opened) };
             if !opened.connection.is_private() {
                 print_message(CREDENTIALS_WITHOUT_TLS);
@@ -348,7 +350,8 @@ impl Session {
 
     async fn send(&mut self, connection: &mut Connection, call: Call, pending: &mut PendingCalls) -> io::Result<()> {
         self.last_xid = self.last_xid.checked_add(1).unwrap_or(1);
-        let (opcode, body) = (call.opcode, call.body.clone());
+        let opcode = call.opcode;
+        let body = call.body.clone();
         pending.push((self.last_xid, call));
         connection.send(self.last_xid, opcode, &body).await
     }

@@ -113,7 +113,8 @@ pub(super) async fn run_lines(options: Options, settings: Settings) -> ExitCode 
 impl Shell {
     fn new(options: Options, settings: Settings, events: EventPrinter, client: watch::Sender<Option<Client>>) -> Shell {
         let connect_string = options.connect_string.clone();
-        let (settings, out) = (Arc::new(settings), Output::new());
+        let settings = Arc::new(settings);
+        let out = Output::new();
         Shell { options, settings, connect_string, session: None, client, events, out, history: Vec::new() }
     }
 
@@ -170,7 +171,8 @@ impl Shell {
         }
         let repeated = if words[0] == "redo" { Some(self.find_line(words.get(1))) } else { None };
         if let Some(Ok(earlier)) = &repeated {
-            (line, words) = (earlier.clone(), words::split(earlier));
+            line = earlier.clone();
+            words = words::split(earlier);
         }
         self.history.push(line);
         if let Some(Err(failure)) = repeated {
@@ -292,7 +294,8 @@ fn completer(client: watch::Receiver<Option<Client>>) -> Complete {
     Box::new(move |line: &str| {
         let start = words::start_of_last(line);
         let word = &line[start..];
-        let Some((parent, prefix)) = word.rsplit_once('/').filter(|_| word.starts_with('/')) else {
+        let parts = if word.starts_with('/') { word.rsplit_once('/') } else { None };
+        let Some((parent, prefix)) = parts else {
             let names = commands::names().filter(|name| start == 0 && name.starts_with(word));
             return (start, names.map(str::to_owned).collect::<Vec<String>>());
         };

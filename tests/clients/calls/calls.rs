@@ -37,7 +37,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
     while let Some(line) = tokio::task::spawn_blocking(|| std::io::stdin().lines().next()).await?.transpose()? {
         let words: Vec<&str> = line.split(' ').collect();
         let [operation, workers, count] = words[..] else { return Err("expected: OPERATION WORKERS COUNT".into()) };
-        let (workers, count): (u32, u32) = (workers.parse()?, count.parse()?);
+        let workers: u32 = workers.parse()?;
+        let count: u32 = count.parse()?;
         let work = async || {
             for _ in 0..count / workers {
                 client.call(operation == "get", path).await?;

@@ -194,7 +194,8 @@ async fn send_late_write(server: &Server) -> (String, String) {
         .header("grpc-timeout", "1n")
         .body(())
         .unwrap();
-    let (has_no_body, is_last_data) = (false, true);
+    let has_no_body = false;
+    let is_last_data = true;
     let (response, mut body) = client.send_request(request, has_no_body).unwrap();
     let message = v1::SetDataRequest { path: "/".into(), ..v1::SetDataRequest::default() }.encode_to_vec();
     let length = (message.len() as u32).to_be_bytes();

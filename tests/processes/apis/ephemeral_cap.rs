@@ -63,7 +63,8 @@ async fn ephemerals_beyond_the_limit_are_refused() {
 }
 
 fn ephemeral(session: &v1::SessionCredential) -> v1::CreateRequest {
-    let (path, mode) = ("/leases/n-".to_owned(), CreateMode::EphemeralSequential.into());
+    let path = "/leases/n-".to_owned();
+    let mode = CreateMode::EphemeralSequential.into();
     v1::CreateRequest { path, mode, options: with_session(session), ..v1::CreateRequest::default() }
 }
 

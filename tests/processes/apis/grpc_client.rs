@@ -37,7 +37,9 @@ impl GrpcClient {
     }
 
     pub(crate) async fn create_ttl(&mut self, path: &str, ttl: Duration) {
-        let (path, mode, ttl_ms) = (path.to_owned(), v1::CreateMode::Ttl.into(), ttl.as_millis() as u64);
+        let path = path.to_owned();
+        let mode = v1::CreateMode::Ttl.into();
+        let ttl_ms = ttl.as_millis() as u64;
         self.znodes.create(v1::CreateRequest { path, mode, ttl_ms, ..v1::CreateRequest::default() }).await.unwrap();
     }
 

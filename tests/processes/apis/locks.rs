@@ -89,7 +89,8 @@ impl Caller {
 
     /// Begins a call that waits, and returns when the queue has `length` contenders.
     async fn enqueue(&self, request: v1::AcquireRequest, length: usize) -> JoinHandle<Acquired> {
-        let (caller, request) = (self.clone(), v1::AcquireRequest { wait_ms: LONGEST_WAIT_MS, ..request });
+        let caller = self.clone();
+        let request = v1::AcquireRequest { wait_ms: LONGEST_WAIT_MS, ..request };
         let call = tokio::spawn(async move {
             let began = Instant::now();
             let acquired = wait::on("the end of the call", caller.acquire(request)).await;

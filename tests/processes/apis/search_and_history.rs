@@ -77,7 +77,9 @@ async fn pages_of_a_history_have_each_change_once() {
 /// All changes at and below `/a` with their times, and the length of each page.
 async fn subtree_history(client: &Client) -> (Vec<(Event, i64)>, Vec<usize>) {
     let request = || client.history("/a").recursive(true).limit(1_000);
-    let (mut page, mut changes, mut lengths) = (request().await.unwrap(), Vec::new(), Vec::new());
+    let mut page = request().await.unwrap();
+    let mut changes = Vec::new();
+    let mut lengths = Vec::new();
     loop {
         lengths.push(page.changes.len());
         changes.extend(page.changes.into_iter().zip(page.times_ms));
@@ -161,7 +163,8 @@ async fn deleted_private_znodes_hide_their_past_on_every_page() {
         let client = self::client(&server);
         for (top, recursive, expected) in cases {
             let request = || client.history(top).recursive(recursive).limit(limit);
-            let (mut page, mut paths) = (request().await.unwrap(), Vec::new());
+            let mut page = request().await.unwrap();
+            let mut paths = Vec::new();
             loop {
                 paths.extend(page.changes.into_iter().map(|change| change.path));
                 let Some(zxid) = page.next_before else { break };

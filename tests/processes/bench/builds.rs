@@ -42,7 +42,8 @@ impl ApiKind {
 
 /// Compares the CPU time per operation with that of the program `against`, for each API and workload.
 pub(crate) async fn measure_cpu(plan: &Plan, against: &Path, apis: &[ApiKind], table: &mut Table) {
-    let (mut logarithms, runs) = (Vec::new(), Cell::new(0));
+    let mut logarithms = Vec::new();
+    let runs = Cell::new(0);
     for servers in [1, 3] {
         let size = EnsembleSize { voters: servers, observers: 0 };
         let dir = format!("current-{servers}");
@@ -106,7 +107,8 @@ async fn compare(
     [current, other]: [&DirectEnsemble; 2],
     measure: &impl AsyncFn(&DirectEnsemble) -> f64,
 ) -> (f64, f64) {
-    let (mut ratios, mut results) = (Vec::new(), Vec::new());
+    let mut ratios = Vec::new();
+    let mut results = Vec::new();
     for round in 0..rounds {
         // The builds alternate in running first.
         let (of_current, of_other) = if round % 2 == 0 {
@@ -140,11 +142,13 @@ async fn run(api: ApiKind, servers: &[Server], workload: Workload, number: u32, 
                     znodes.get(v1::GetRequest { path: PATH.into(), options: None }).await.unwrap();
                 }
                 Workload::Set => {
-                    let (path, data) = (PATH.into(), Some(payload()));
+                    let path = PATH.into();
+                    let data = Some(payload());
                     znodes.set_data(v1::SetDataRequest { path, data, ..Default::default() }).await.unwrap();
                 }
                 Workload::Create => {
-                    let (path, data) = (format!("/unary{}", created_path(*client, id)), Some(payload()));
+                    let path = format!("/unary{}", created_path(*client, id));
+                    let data = Some(payload());
                     let request = v1::CreateRequest { path, data, create_parents: true, ..Default::default() };
                     znodes.create(request).await.unwrap();
                 }

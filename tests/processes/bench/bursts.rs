@@ -74,7 +74,8 @@ async fn expire_ephemerals(stage: &Stage, table: &mut Table) {
     let open = async |session: u32| {
         let mut connection = zookeeper::Connection::open(address).await.unwrap();
         for number in 0..100 {
-            let (path, data) = (format!("/{session}-{number}"), payload());
+            let path = format!("/{session}-{number}");
+            let data = payload();
             connection.push(&zookeeper::Request::Create { path, data, is_ephemeral: true });
         }
         connection.flush().await.unwrap();

@@ -52,13 +52,16 @@ pub(crate) fn measure(plan: &Plan, floor: Option<&Path>, etcd: Option<&Path>, ta
 fn compare(plan: &Plan, floor: &Path, etcd: Option<&Path>, is_secure: bool) -> [Vec<Speed>; 4] {
     let dir = tempfile::tempdir_in(&plan.dir).unwrap();
     let (auth_file, token) = tokens::create_issuer(dir.path());
-    let (certificate, bearer) = (is_secure.then(|| Certificate::create(dir.path())), format!("Bearer {token}"));
-    let (certificate, authorization) = (certificate.as_ref(), is_secure.then_some(bearer.as_str()));
+    let certificate = is_secure.then(|| Certificate::create(dir.path()));
+    let bearer = format!("Bearer {token}");
+    let certificate = certificate.as_ref();
+    let authorization = is_secure.then_some(bearer.as_str());
     let endpoint = |address| Endpoint { address, certificate, authorization };
 
     let arguments = certificate.map(|certificate| [&["--auth", &auth_file][..], &certificate.arguments()].concat());
     let server = super::start(plan, if is_secure { "secure-calls" } else { "calls" }, &arguments.unwrap_or_default());
-    let (address, mut floor) = (free_address().to_string(), Command::new(floor));
+    let address = free_address().to_string();
+    let mut floor = Command::new(floor);
     floor.args([floor::MODE, &address]).args(certificate.iter().flat_map(|files| [&files.cert, &files.key]));
     let floor = floor.kill_on_drop(true).spawn().unwrap();
     wait::until_blocking("the start of the floor", || std::net::TcpStream::connect(&address).ok());
@@ -93,15 +96,19 @@ fn alternate(plan: &Plan, services: &[Service]) -> [Vec<Speed>; 4] {
 fn report(speeds: &[Vec<Speed>; 4], condition: &str, table: &mut Table) {
     let describe = |name, Speed { rate, cpu_us }| format!("{name} {rate:.0}/s, {cpu_us:.1} µs");
     for ((name, floor_max, etcd_min), speeds) in CALLS.into_iter().zip(speeds) {
-        let (name, quorate, floor) = (format!("{name}{condition}"), speeds[0], speeds[1]);
-        let (ratio, unit) = (quorate.cpu_us / floor.cpu_us, "x the floor's CPU/op");
+        let name = format!("{name}{condition}");
+        let quorate = speeds[0];
+        let floor = speeds[1];
+        let ratio = quorate.cpu_us / floor.cpu_us;
+        let unit = "x the floor's CPU/op";
         let note = format!("{}; {}", describe("Quorate", quorate), describe("floor", floor));
         match floor_max {
             Some(target) => table.add_at_most(&name, target, ratio, unit, &note),
             None => table.add_without_target(&name, &format!("{ratio:.2} {unit}"), &note),
         }
         if let Some(&etcd) = speeds.get(2) {
-            let (name, ratio) = (format!("etcd's {name}"), etcd.cpu_us / quorate.cpu_us);
+            let name = format!("etcd's {name}");
+            let ratio = etcd.cpu_us / quorate.cpu_us;
             table.add_at_least(&name, etcd_min, ratio, "x Quorate's CPU/op", &describe("etcd", etcd));
         }
     }

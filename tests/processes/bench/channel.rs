@@ -78,7 +78,8 @@ pub(crate) async fn run_operations(
     };
     sender.send(next_request(outstanding, &mut sent)).await.unwrap();
     let mut responses = client.channel(ReceiverStream::new(receiver)).await.unwrap().into_inner();
-    let (mut operations, mut latencies) = (0, histogram());
+    let mut operations = 0;
+    let mut latencies = histogram();
     while !sent.is_empty() {
         let response =
             responses.message().await.unwrap().expect("the stream stays open while operations are outstanding");

@@ -16,7 +16,8 @@ pub(crate) async fn measure(plan: &Plan, table: &mut Table) {
     let quorate_servers = [super::start(plan, "comparisons", &[])];
     let zookeeper_server = zookeeper::start(&installation, &plan.dir.join("comparisons-zookeeper")).await;
     let zookeeper_endpoints = [(zookeeper_server.address(), zookeeper_server.pid())];
-    let (channel, zookeeper) = (Api::Channel(&quorate_servers), Api::ZooKeeper(&zookeeper_endpoints));
+    let channel = Api::Channel(&quorate_servers);
+    let zookeeper = Api::ZooKeeper(&zookeeper_endpoints);
     channel.prepare().await;
     zookeeper.prepare().await;
     println!("compared with {}:", installation.describe());

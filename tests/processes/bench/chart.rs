@@ -20,7 +20,8 @@ pub(crate) struct Panel {
 
 /// Returns an SVG file. Its background is white, so that it is legible on dark pages, too.
 pub(crate) fn draw(panels: &[Panel]) -> String {
-    let (width, height) = (20 + COLUMNS * PANEL_WIDTH, 50 + panels.len().div_ceil(COLUMNS) * PANEL_HEIGHT);
+    let width = 20 + COLUMNS * PANEL_WIDTH;
+    let height = 50 + panels.len().div_ceil(COLUMNS) * PANEL_HEIGHT;
     let mut lines = vec![
         format!(r#"<svg xmlns="http://www.w3.org/2000/svg" width="{width}" viewBox="0 0 {width} {height}">"#),
         r##"<style>text { font: 13px sans-serif; fill: #1f2328 } .title { font-weight: bold }</style>"##.to_owned(),
@@ -28,13 +29,16 @@ pub(crate) fn draw(panels: &[Panel]) -> String {
         format!(r#"<text x="20" y="30" class="title" style="font-size: 15px">{TITLE}</text>"#),
     ];
     for (number, Panel { title, rival, rates }) in panels.iter().enumerate() {
-        let (x, y) = (20 + number % COLUMNS * PANEL_WIDTH, 62 + number / COLUMNS * PANEL_HEIGHT);
+        let x = 20 + number % COLUMNS * PANEL_WIDTH;
+        let y = 62 + number / COLUMNS * PANEL_HEIGHT;
         lines.push(format!(r#"<g transform="translate({x} {y})"><text class="title">{title}</text>"#));
         let bars = [("Quorate", "#2563eb", rates[0]), (*rival, "#9ca3af", rates[1])];
         let highest = rates[0].max(rates[1]);
         for (y, (name, color, rate)) in (10..).step_by(24).zip(bars) {
-            let (length, baseline) = (BAR_LENGTH * rate / highest, y + 14);
-            let (end, rate) = (BAR_START + length + 6.0, three_digits(rate));
+            let length = BAR_LENGTH * rate / highest;
+            let baseline = y + 14;
+            let end = BAR_START + length + 6.0;
+            let rate = three_digits(rate);
             lines.push(format!(r#"<rect x="{BAR_START}" y="{y}" width="{length:.1}" height="18" fill="{color}"/>"#));
             lines.push(format!(r#"<text y="{baseline}">{name}</text><text x="{end:.0}" y="{baseline}">{rate}</text>"#));
         }

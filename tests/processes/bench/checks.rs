@@ -53,7 +53,8 @@ async fn add_clients(client: &Client, results: u128) {
 
 async fn measure_reads(client: &Client, name: &str, table: &mut Table) {
     client.sync().await.unwrap();
-    let (began, mut latencies) = (Instant::now(), histogram());
+    let began = Instant::now();
+    let mut latencies = histogram();
     while began.elapsed() < FIRST_CHECK {
         let sent = Instant::now();
         client.get("/million/0-0/000000").await.unwrap();

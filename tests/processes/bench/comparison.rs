@@ -60,13 +60,15 @@ impl Comparison {
         };
         quorate(SHORT_WARM_UP).await;
         warm_up(&mut zookeeper).await;
-        let (mut runs, mut disk) = (<[Vec<Measurement>; 2]>::default(), Vec::new());
+        let mut runs = <[Vec<Measurement>; 2]>::default();
+        let mut disk = Vec::new();
         for _ in 0..plan.rounds {
             disk.push(measure_fdatasync(&plan.dir, DISK_MEASUREMENT) as f64 / 1000.0);
             runs[0].push(printed("Quorate", quorate(plan.duration).await));
             runs[1].push(printed("ZooKeeper", zookeeper(plan.duration).await));
         }
-        let (quorate, zookeeper) = (Medians::of(&runs[0]), Medians::of(&runs[1]));
+        let quorate = Medians::of(&runs[0]);
+        let zookeeper = Medians::of(&runs[1]);
         Comparison { quorate, zookeeper, fdatasync_ms: median(disk) }
     }
 
@@ -83,7 +85,8 @@ impl Comparison {
     /// Formats the results.
     pub(crate) fn describe(&self) -> String {
         let Comparison { quorate, zookeeper, fdatasync_ms } = self;
-        let (quorate, zookeeper) = (quorate.describe(), zookeeper.describe());
+        let quorate = quorate.describe();
+        let zookeeper = zookeeper.describe();
         format!("Quorate {quorate}, ZooKeeper {zookeeper}; fdatasync p50 {fdatasync_ms:.2} ms")
     }
 }

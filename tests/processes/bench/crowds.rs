@@ -46,7 +46,8 @@ async fn measure_crowd(plan: &Plan, name: &str, [streams, watches]: [usize; 2], 
     let mut arguments = vec!["--process-memory-limit", "2GiB"];
     arguments.extend(certificate.iter().flat_map(Certificate::arguments));
     arguments.extend(auth_file.iter().flat_map(|file| ["--auth", file]));
-    let (arguments, dir) = (arguments.into_iter().map(str::to_owned).collect(), Some(dir.path().to_owned()));
+    let arguments = arguments.into_iter().map(str::to_owned).collect();
+    let dir = Some(dir.path().to_owned());
     let mut ensemble = Ensemble::start_with(EnsembleOptions { observers: 2, arguments, dir, ..Default::default() });
     let [at_voter, at_observers] = [&[1][..], &OBSERVERS].map(|ids| {
         let client = Client::builder().addresses(ids.iter().map(|id| ensemble.server(*id).address("grpc"))).in_order();
@@ -64,7 +65,8 @@ async fn measure_crowd(plan: &Plan, name: &str, [streams, watches]: [usize; 2], 
         token,
         ..EventStreams::default()
     };
-    let (mut crowd, watch) = (Crowd::default(), at_observers.clone().build().watch("/app").kind(WatchKind::Recursive));
+    let mut crowd = Crowd::default();
+    let watch = at_observers.clone().build().watch("/app").kind(WatchKind::Recursive);
     // In steps, so that none goes to the second observer because the first is busy.
     for first in (0..SUBSCRIBERS).step_by(1_000) {
         let sharing = (first >= OWN_CONNECTIONS).then_some(250);
@@ -75,8 +77,8 @@ async fn measure_crowd(plan: &Plan, name: &str, [streams, watches]: [usize; 2], 
 
     // Not sooner, because the founding of an ensemble takes several epochs.
     let epoch = writer.set("/other", "").await.unwrap().zxid >> 32;
-    let (reads, mut times) =
-        (repeat(at_observers, 200, async |client| drop(client.get("/other").await.unwrap())), vec![]);
+    let reads = repeat(at_observers, 200, async |client| drop(client.get("/other").await.unwrap()));
+    let mut times = vec![];
     for count in 1..=CHANGES {
         sleep(Duration::from_millis(500)).await;
         let began = Instant::now();
@@ -97,11 +99,13 @@ async fn measure_crowd(plan: &Plan, name: &str, [streams, watches]: [usize; 2], 
         try_join_all((0..100).map(|_| client.set("/other", payload()).into_future())).await.unwrap();
     });
     sleep(Duration::from_secs(5)).await;
-    let (first_peak, began) = (ensemble.server(OBSERVERS[0]).stats().peak_bytes >> 20, Instant::now());
+    let first_peak = ensemble.server(OBSERVERS[0]).stats().peak_bytes >> 20;
+    let began = Instant::now();
     ensemble.kill(OBSERVERS[0]);
     writer.set("/app", "missed").await.unwrap();
     let tally = crowd.until_events(CHANGES + 1).await;
-    let (took, note) = (began.elapsed().as_secs_f64(), format!("{:.0} writes/s", 100.0 * writes().1));
+    let took = began.elapsed().as_secs_f64();
+    let note = format!("{:.0} writes/s", 100.0 * writes().1);
     writer.sync().await.unwrap();
     let expected = ((CHANGES + 1) * (streams + watches), epoch);
     assert_eq!((tally.events, writer.newest_zxid() >> 32), expected, "the events and the epoch");
@@ -129,14 +133,17 @@ fn repeat(
     let is_wanted = Arc::downgrade(&wanted);
     let thread = std::thread::spawn(move || {
         tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(async {
-            let (client, mut ticks, started) =
-                (client.build(), interval(Duration::from_secs(1) / rate), Instant::now());
-            let (mut longest, mut count) = (Duration::ZERO, 0.0);
+            let client = client.build();
+            let mut ticks = interval(Duration::from_secs(1) / rate);
+            let started = Instant::now();
+            let mut longest = Duration::ZERO;
+            let mut count = 0.0;
             while is_wanted.strong_count() > 0 {
                 ticks.tick().await;
                 let began = Instant::now();
                 call(&client).await;
-                (longest, count) = (longest.max(began.elapsed()), count + 1.0);
+                longest = longest.max(began.elapsed());
+                count += 1.0;
             }
             (longest, count / started.elapsed().as_secs_f64())
         })

@@ -14,9 +14,12 @@ use super::comparison::median;
 use super::table::Table;
 
 pub(crate) async fn measure(plan: &Plan, table: &mut Table) {
-    let (dir, mut times, mut megabytes) = (tempfile::tempdir_in(&plan.dir).unwrap(), Vec::new(), 0.0_f64);
+    let dir = tempfile::tempdir_in(&plan.dir).unwrap();
+    let mut times = Vec::new();
+    let mut megabytes = 0.0_f64;
     for _ in 0..9 {
-        let (mut serve, began) = (quorate_command(), Instant::now());
+        let mut serve = quorate_command();
+        let began = Instant::now();
         serve
             .args(["serve", "--temporary", "--stop-with-stdin", "--print-addresses", "json"])
             .env("TMPDIR", dir.path());
@@ -38,7 +41,8 @@ pub(crate) async fn measure(plan: &Plan, table: &mut Table) {
         let parent = dir.path().join((number / 100).to_string());
         fs::create_dir_all(&parent).and_then(|()| fs::write(parent.join(number.to_string()), [b'x'; 100])).unwrap();
     }
-    let (server, mut apply) = (super::start(plan, "apply", &[]), quorate_command());
+    let server = super::start(plan, "apply", &[]);
+    let mut apply = quorate_command();
     apply
         .args(["apply", "--to", "/app", "--prune", "--allow-steps", "--server", server.address("grpc")])
         .arg(dir.path());

@@ -210,7 +210,8 @@ async fn measure_restarted_follower(plan: &Plan, table: &mut Table) {
     let note = "from the time at which its listeners opened, during other writes";
     table.add_at_most("follower catches up with 100 k missed txns", 1.0, seconds, "s", note);
     let p99 = |result: &LoadResult| result.latencies.value_at_quantile(0.99) as f64;
-    let (before, during) = (p99(&before), p99(&during));
+    let before = p99(&before);
+    let during = p99(&during);
     let note = format!("p99 {:.1} ms before, {:.1} ms while the follower catches up", before / 1000.0, during / 1000.0);
     table.add_at_most("write p99 while the follower catches up", 2.0, during / before, "x before", &note);
 }

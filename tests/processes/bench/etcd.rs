@@ -50,7 +50,8 @@ impl<'a> Etcd<'a> {
         let [grpc_address, http_address] = [(); 2].map(|()| free_address().to_string());
         let scheme = if certificate.is_some() { "https" } else { "http" };
         let [grpc, http] = [&grpc_address, &http_address].map(|address| format!("{scheme}://{address}"));
-        let (mut command, peer) = (Command::new(program), format!("http://{}", free_address()));
+        let mut command = Command::new(program);
+        let peer = format!("http://{}", free_address());
         command.args(["--listen-client-urls", &grpc, "--advertise-client-urls", &grpc]);
         command.args(["--listen-client-http-urls", &http, "--initial-cluster", &format!("default={peer}")]);
         command.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
@@ -78,7 +79,8 @@ impl<'a> Etcd<'a> {
 
     /// Returns a set and a get over HTTP, and the same over gRPC.
     pub(crate) fn sets_and_gets(&self, key: &str) -> [Request; 4] {
-        let (grpc, encoded) = (self.endpoint(&self.grpc_address), BASE64_STANDARD.encode(key));
+        let grpc = self.endpoint(&self.grpc_address);
+        let encoded = BASE64_STANDARD.encode(key);
         [
             self.post("/v3/kv/put", &json!({"key": encoded, "value": BASE64_STANDARD.encode(payload())})),
             self.post("/v3/kv/range", &json!({"key": encoded, "serializable": true})),
@@ -109,7 +111,8 @@ pub(crate) async fn call<R: Message + Default + 'static>(
     path: &'static str,
     request: impl Message + 'static,
 ) -> R {
-    let (mut grpc, codec) = (tonic::client::Grpc::new(connection.clone()), tonic_prost::ProstCodec::default());
+    let mut grpc = tonic::client::Grpc::new(connection.clone());
+    let codec = tonic_prost::ProstCodec::default();
     grpc.ready().await.unwrap();
     let path = http::uri::PathAndQuery::from_static(path);
     grpc.unary(tonic::Request::new(request), path, codec).await.unwrap().into_inner()

@@ -44,7 +44,8 @@ pub(crate) async fn measure(plan: &Plan, etcd: Option<&Path>, table: &mut Table)
     let Some(etcd) = etcd else { return };
     let etcd = Etcd::start(etcd, &plan.dir.join("etcd-events"), None);
     let address = &etcd.http_address;
-    let (rest, put) = (RestClient::new(address), json!({"key": "YQ==", "value": "eHh4".repeat(33)}).to_string());
+    let rest = RestClient::new(address);
+    let put = json!({"key": "YQ==", "value": "eHh4".repeat(33)}).to_string();
     let set =
         async || assert!(rest.send(Method::POST, "/v3/kv/put", &[], put.clone()).await.unwrap().status.is_success());
     let body = json!({"create_request": {"key": "YQ=="}}).to_string();
@@ -59,7 +60,8 @@ pub(crate) fn streams(address: &str, target: &str) -> EventStreams {
 /// Returns the memory for a subscriber in KiB, and the CPU time for an event in microseconds.
 async fn run(pid: u32, streams: EventStreams, change: impl AsyncFn()) -> (f64, f64) {
     change().await;
-    let (mut crowd, empty) = (Crowd::default(), ProcessStats::of(pid));
+    let mut crowd = Crowd::default();
+    let empty = ProcessStats::of(pid);
     for _ in 0..SUBSCRIBERS / 100 {
         crowd.add_streams(100, streams.clone());
         crowd.until_started().await;
@@ -82,7 +84,8 @@ async fn bare_write_micros() -> f64 {
     // The earlier subscribers close their sockets.
     tokio::time::sleep(Duration::from_secs(1)).await;
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let (address, (change, changes)) = (listener.local_addr().unwrap().to_string(), mpsc::channel());
+    let address = listener.local_addr().unwrap().to_string();
+    let (change, changes) = mpsc::channel();
     let writer = std::thread::spawn(move || {
         let accept = |socket: std::io::Result<std::net::TcpStream>| {
             let mut socket = socket.unwrap();
@@ -96,7 +99,8 @@ async fn bare_write_micros() -> f64 {
             let times = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap();
             times.split(' ').next().unwrap().parse::<f64>().unwrap()
         };
-        let (event, before) = (format!("{:EVENT_BYTES$}\n", "event: changed\ndata:"), nanos());
+        let event = format!("{:EVENT_BYTES$}\n", "event: changed\ndata:");
+        let before = nanos();
         // The first change is made before there are subscribers.
         for () in changes.iter().skip(1).take(CHANGES) {
             sockets.iter_mut().for_each(|socket| socket.write_all(event.as_bytes()).unwrap());

@@ -92,13 +92,15 @@ impl LeaderFailure {
 /// Measures all kinds of failures.
 pub(crate) async fn measure(plan: &Plan, table: &mut Table) {
     for failure in LeaderFailure::ALL {
-        let (mut gaps, mut detections) = (Vec::new(), Vec::new());
+        let mut gaps = Vec::new();
+        let mut detections = Vec::new();
         for _ in 0..ATTEMPTS {
             let Attempt { gap, detection } = fail_leader(failure, plan, None).await;
             gaps.push(milliseconds(gap));
             detections.push(milliseconds(detection));
         }
-        let (worst_gap, worst_detection) = (worst(&gaps), worst(&detections));
+        let worst_gap = worst(&gaps);
+        let worst_detection = worst(&detections);
         let noticed = format!("noticed after {:.0} ms, at most {worst_detection:.0} ms", median(detections));
         let (target, worst_target) = failure.targets();
         table.add_at_most(&failure.row("median"), target, median(gaps), "ms", &noticed);
@@ -110,14 +112,16 @@ pub(crate) async fn measure(plan: &Plan, table: &mut Table) {
 /// as long, or 10 ms longer.
 pub(crate) async fn compare(plan: &Plan, against: &Path, table: &mut Table) {
     for failure in [LeaderFailure::Killed, LeaderFailure::Paused] {
-        let (mut current, mut other) = (Vec::new(), Vec::new());
+        let mut current = Vec::new();
+        let mut other = Vec::new();
         for _ in 0..ATTEMPTS {
             current.push(milliseconds(fail_leader(failure, plan, None).await.gap));
             other.push(milliseconds(fail_leader(failure, plan, Some(against)).await.gap));
         }
         let worst_gaps = format!("worst {:.0} ms, the other build's {:.0} ms", worst(&current), worst(&other));
         let other = median(other);
-        let (target, note) = ((1.2 * other).max(other + 10.0), format!("the other build: {other:.2} ms; {worst_gaps}"));
+        let target = (1.2 * other).max(other + 10.0);
+        let note = format!("the other build: {other:.2} ms; {worst_gaps}");
         table.add_at_most(&failure.row("median"), target.floor(), median(current), "ms", &note);
     }
 }
@@ -133,7 +137,8 @@ async fn fail_leader(failure: LeaderFailure, plan: &Plan, program: Option<&Path>
     });
     ensemble.wait_until_serving(&[1, 2, 3]).await;
     let leader = ensemble.leader().await;
-    let (mut writers, mut polls) = (Vec::new(), Vec::new());
+    let mut writers = Vec::new();
+    let mut polls = Vec::new();
     for id in ensemble.others(leader) {
         writers.push(ContinuousWriter::start(ensemble.server(id).address("grpc"), &format!("/pulse-{id}")));
         polls.push(poll_until_new_leader(ClusterServiceClient::new(ensemble.server(id).grpc().await), leader));

@@ -164,7 +164,8 @@ impl Flood {
             for endpoint in endpoints {
                 for (count, activity) in kind.clients() {
                     for _ in 0..count {
-                        let (connection, authorization) = (endpoint.connect_lazy(), authorization.clone());
+                        let connection = endpoint.connect_lazy();
+                        let authorization = authorization.clone();
                         let client = FloodClient { connection, authorization, received_bytes: Arc::clone(&total) };
                         tokio::spawn(client.run(activity.clone()));
                     }

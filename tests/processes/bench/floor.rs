@@ -63,7 +63,8 @@ fn grpc_reply(frame: &'static [u8]) -> impl IntoResponse {
 }
 
 fn acceptor(cert: &str, key: &str) -> TlsAcceptor {
-    let (cert, key) = (CertificateDer::from_pem_file(cert).unwrap(), PrivateKeyDer::from_pem_file(key).unwrap());
+    let cert = CertificateDer::from_pem_file(cert).unwrap();
+    let key = PrivateKeyDer::from_pem_file(key).unwrap();
     let mut config = tls_server().with_no_client_auth().with_single_cert(vec![cert], key).unwrap();
     config.alpn_protocols = vec![b"h2".into(), b"http/1.1".into()];
     Arc::new(config).into()

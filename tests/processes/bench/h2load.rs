@@ -89,14 +89,16 @@ impl Request {
     /// Sends the request about `count` times to the process `pid`. The first and the last tenth are not measured,
     /// because connections open and close there.
     pub(crate) fn repeat(&self, count: u64, pid: u32) -> Speed {
-        let (clients, reply_bytes) = (Concurrency::SERIAL.clients, self.send().unwrap().len() as u64);
+        let clients = Concurrency::SERIAL.clients;
+        let reply_bytes = self.send().unwrap().len() as u64;
         let count = count.next_multiple_of(10 * clients);
         let mut h2load = self.command("h2load");
         h2load.args([format!("-n{count}"), format!("-c{clients}"), format!("-H:method: {}", self.method)]);
         h2load.args((!self.is_grpc).then_some("--h1"));
         h2load.args(self.body.iter().map(|body| format!("--data={}", body.path().display())));
         let mut h2load = h2load.stdout(Stdio::piped()).spawn().expect("h2load is installed");
-        let (mut report, mut marks) = (String::new(), Vec::new());
+        let mut report = String::new();
+        let mut marks = Vec::new();
         for line in BufReader::new(h2load.stdout.take().unwrap()).lines().map(Result::unwrap) {
             if ["progress: 10% done", "progress: 90% done"].contains(&line.as_str()) {
                 marks.push((Instant::now(), ProcessStats::of(pid).cpu_micros));

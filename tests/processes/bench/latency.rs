@@ -47,7 +47,9 @@ pub(crate) fn measure_fdatasync(dir: &Path, period: Duration) -> u64 {
     let mut file = File::create(&path).unwrap();
     file.write_all(&vec![1; FILE_BYTES as usize]).unwrap();
     file.sync_all().unwrap();
-    let (block, mut latencies, start) = (vec![2; 4096], histogram(), Instant::now());
+    let block = vec![2; 4096];
+    let mut latencies = histogram();
+    let start = Instant::now();
     let mut offset = 0;
     while start.elapsed() < period {
         let write_start = Instant::now();
@@ -70,7 +72,8 @@ pub(crate) async fn create_znode(server: &Server) {
 
 /// Sets a znode again and again for `period`, one operation at a time. Returns the median latency in µs.
 pub(crate) async fn time_sets(server: &Server, period: Duration) -> u64 {
-    let (until, data) = (Instant::now() + period, payload());
+    let until = Instant::now() + period;
+    let data = payload();
     let sets = run_operations(server.grpc().await, 1, until, |_| Some(set("/a".into(), data.clone()))).await;
     sets.latencies.value_at_quantile(0.5)
 }
@@ -85,13 +88,15 @@ pub(crate) async fn measure(plan: &Plan, table: &mut Table) {
 pub(crate) async fn compare_latency_with_disk(server: &Server, plan: &Plan) -> (f64, String) {
     let _busy_loops = BusyLoops::start();
     create_znode(server).await;
-    let (mut sets, mut syncs) = (Vec::new(), Vec::new());
+    let mut sets = Vec::new();
+    let mut syncs = Vec::new();
     for _ in 0..ROUNDS {
         syncs.push(measure_fdatasync(&plan.dir, plan.duration / ROUNDS));
         sets.push(time_sets(server, plan.duration / ROUNDS).await);
     }
     sets.sort_unstable();
     syncs.sort_unstable();
-    let (set, sync) = (sets[sets.len() / 2], syncs[syncs.len() / 2]);
+    let set = sets[sets.len() / 2];
+    let sync = syncs[syncs.len() / 2];
     (set as f64 / sync as f64, format!("set p50 {set} µs, fdatasync p50 {sync} µs"))
 }

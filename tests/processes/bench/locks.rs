@@ -42,7 +42,8 @@ async fn measure_quorate(plan: &Plan) -> (f64, f64) {
         let connection = server.grpc().await;
         let opened = SessionServiceClient::new(connection.clone()).open(v1::OpenRequest::default()).await.unwrap();
         let v1::OpenResponse { session_id, secret, .. } = opened.into_inner();
-        let (session, mut locks) = (v1::SessionCredential { session_id, secret }, LockServiceClient::new(connection));
+        let session = v1::SessionCredential { session_id, secret };
+        let mut locks = LockServiceClient::new(connection);
         for sequence in 1.. {
             let request_id = Some(v1::RequestId { sequence, acknowledged_through: sequence - 1, ..Default::default() });
             let options = Some(v1::RequestOptions { session: Some(session.clone()), request_id, ..Default::default() });
@@ -102,7 +103,9 @@ async fn run(plan: &Plan, contend: impl AsyncFn(u64, &Cell<u64>)) -> (f64, f64) 
         while handovers.get() < 2 * CONTENDERS {
             sleep(POLL_INTERVAL).await;
         }
-        let (began, count, bytes) = (Instant::now(), handovers.get(), loopback_bytes());
+        let began = Instant::now();
+        let count = handovers.get();
+        let bytes = loopback_bytes();
         sleep(plan.duration).await;
         let count = (handovers.get() - count) as f64;
         (count / began.elapsed().as_secs_f64(), (loopback_bytes() - bytes) / count)

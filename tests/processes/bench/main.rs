@@ -263,7 +263,8 @@ fn main() {
         Plan { duration: Duration::from_secs(arguments.seconds), rounds: arguments.rounds, dir: dir.path().to_owned() };
     let is_selected = |group| arguments.groups.iter().any(|selected| *selected == group || *selected == Group::All);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let (mut table, mut panels) = (Table::default(), Vec::new());
+    let mut table = Table::default();
+    let mut panels = Vec::new();
     runtime.block_on(async {
         if is_selected(Group::Bursts) {
             bursts::measure(&plan, &arguments.burst, arguments.against.as_deref(), &mut table).await;

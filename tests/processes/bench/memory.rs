@@ -20,7 +20,8 @@ pub(crate) async fn measure(plan: &Plan, table: &mut Table) {
     let mut run = async |name: &str, mib: u32, threads: &str, load: &dyn Fn(&Server) -> Load<'_>| {
         let server = super::start(plan, name, &["--process-memory-limit", &format!("{mib}MiB"), "--threads", threads]);
         let began = Instant::now();
-        let (note, took) = (load(&server).await, began.elapsed());
+        let note = load(&server).await;
+        let took = began.elapsed();
         let note = format!("{note}; {took:.1?}; {} MiB anonymous", server.stats().anonymous_peak_bytes() >> 20);
         table.add_at_most(name, mib.into(), (server.stats().peak_bytes >> 20) as f64, "MiB", &note);
     };
@@ -47,8 +48,8 @@ async fn measure_full_ensemble(plan: &Plan, mib: u32, table: &mut Table) {
     let values = fill(ensemble.server(ensemble.leader().await)).await;
     let peaks = [1, 2, 3].map(|id| (ensemble.server(id).stats().peak_bytes >> 20) as f64);
     let anonymous = [1, 2, 3].map(|id| ensemble.server(id).stats().anonymous_peak_bytes() >> 20);
-    let (highest, note) =
-        (peaks.into_iter().fold(0.0, f64::max), format!("{values}; {peaks:?}; {anonymous:?} anonymous"));
+    let highest = peaks.into_iter().fold(0.0, f64::max);
+    let note = format!("{values}; {peaks:?}; {anonymous:?} anonymous");
     table.add_at_most("three servers full of large values", mib.into(), highest, "MiB", &note);
 }
 
@@ -79,7 +80,8 @@ async fn fill(server: &Server) -> String {
 
 async fn wait_for_locks(server: &Server) -> String {
     const LOCKS: usize = 10;
-    let (client, mut sockets) = (Client::builder().addresses([server.address("grpc")]).build(), Vec::new());
+    let client = Client::builder().addresses([server.address("grpc")]).build();
+    let mut sockets = Vec::new();
     for number in 0..LOCKS + WAITERS {
         let target = format!("/v1/locks/locks/{}?wait=60s&timeout_ms=300000", number % LOCKS);
         let mut socket = TcpStream::connect(server.address("http")).await.unwrap();

@@ -29,7 +29,8 @@ pub(crate) async fn load(server: &Server) -> f64 {
 }
 
 pub(crate) async fn load_many(server: &Server, znodes: u64) -> f64 {
-    let (began, deadline) = (Instant::now(), distant_deadline());
+    let began = Instant::now();
+    let deadline = distant_deadline();
     let connections = join_all((0..CLIENTS).map(|_| server.grpc())).await;
     let znodes_each = znodes / CLIENTS;
     let clients = connections.into_iter().enumerate().map(|(client, connection)| {
@@ -62,9 +63,11 @@ pub(crate) async fn wait_for_snapshot_of_all(server: &Server) {
 async fn measure_writes_during_snapshot(server: &Server, table: &mut Table) {
     let (before, _) = newest_snapshot(server).await;
     let connection = server.grpc().await;
-    let (mut without, mut during) = (histogram(), histogram());
+    let mut without = histogram();
+    let mut during = histogram();
     // The server starts a snapshot after `SNAPSHOT_RECORDS` records. The loop ends when that snapshot is complete.
-    let (mut written, mut is_complete) = (0_u64, false);
+    let mut written = 0_u64;
+    let mut is_complete = false;
     while !is_complete {
         let until = Instant::now() + Duration::from_millis(500);
         let data = payload();
@@ -83,7 +86,8 @@ async fn measure_writes_during_snapshot(server: &Server, table: &mut Table) {
         }
         is_complete = newest > before && written >= super::SNAPSHOT_RECORDS;
     }
-    let (without, during) = (without.value_at_quantile(0.99) as f64, during.value_at_quantile(0.99) as f64);
+    let without = without.value_at_quantile(0.99) as f64;
+    let during = during.value_at_quantile(0.99) as f64;
     let note = format!("p99 {:.1} ms without, {:.1} ms with; {written} writes", without / 1000.0, during / 1000.0);
     table.add_at_most("write p99 while a snapshot of 1 M is written", 2.0, during / without, "x without", &note);
 }
@@ -122,12 +126,14 @@ pub(crate) async fn measure_large_snapshot(plan: &Plan, table: &mut Table) {
     // No snapshot begins by itself.
     let server = super::start(plan, "snapshot", &["--snapshot-records", "1000000000", "--snapshot-bytes", "100GiB"]);
     load_many(&server, 10 * ZNODES).await;
-    let (connection, data) = (server.grpc().await, payload());
+    let connection = server.grpc().await;
+    let data = payload();
     let write = |id: u64| set(format!("/million/0-0/{:06}", id % 1000), data.clone());
     for outstanding in [64, 1] {
         let until = Instant::now() + plan.duration;
         let without = run_operations(connection.clone(), outstanding, until, |id| Some(write(id))).await;
-        let (began, took) = (Instant::now(), Cell::new(None));
+        let began = Instant::now();
+        let took = Cell::new(None);
         let snapshot = async {
             let mut client = ClusterServiceClient::new(server.grpc().await);
             let mut parts = client.snapshot(v1::SnapshotRequest::default()).await.unwrap().into_inner();
@@ -139,7 +145,8 @@ pub(crate) async fn measure_large_snapshot(plan: &Plan, table: &mut Table) {
         let writes = |id| took.get().is_none().then(|| write(id));
         let writes = run_operations(connection.clone(), outstanding, distant_deadline(), writes);
         let (bytes, during) = tokio::join!(snapshot, writes);
-        let (seconds, note) = (took.get().unwrap().as_secs_f64(), format!("{} MiB", bytes >> 20));
+        let seconds = took.get().unwrap().as_secs_f64();
+        let note = format!("{} MiB", bytes >> 20);
         table.add_at_most(&format!("snapshot of 10 M, {outstanding} writes outstanding"), 40.0, seconds, "s", &note);
         let [without, during] = [without, during].map(|load| load.latencies.value_at_quantile(0.99) as f64 / 1000.0);
         let note = format!("p99 {without:.2} ms without, {during:.2} ms with");

@@ -66,8 +66,10 @@ pub(crate) async fn compare_cpu(plan: &Plan, against: &Path, table: &mut Table) 
             let ensemble = DirectEnsemble::start_program(program, plan, &dir, THREE_VOTERS, &UNLIMITED_CONNECTIONS);
             measure_cpu(api, &ensemble.await.servers).await
         };
-        let (current, other) = (cpu(None, "current").await, cpu(Some(against), "other").await);
-        let (name, note) = (format!("{api:?}: 10,000 idle sessions, servers: 3"), format!("{current:.1} % of a core"));
+        let current = cpu(None, "current").await;
+        let other = cpu(Some(against), "other").await;
+        let name = format!("{api:?}: 10,000 idle sessions, servers: 3");
+        let note = format!("{current:.1} % of a core");
         table.add_at_most(&name, 1.5, current / other, "x the other build's CPU", &note);
     }
 }
@@ -79,10 +81,13 @@ async fn measure_cpu(api: ApiKind, servers: &[Server]) -> f64 {
     // A multiple of the number of servers, so that a session has the same server for all APIs.
     let clients: Vec<Client> =
         (0..99).map(|number| Client::builder().addresses([server_of(number).address("grpc")]).build()).collect();
-    let (http, opened) = (reqwest::Client::builder().http1_only().build().unwrap(), Cell::new(0));
+    let http = reqwest::Client::builder().http1_only().build().unwrap();
+    let opened = Cell::new(0);
     let keep_session = async |number: u32| {
         sleep(INTERVAL * number / SESSIONS).await;
-        let (server, client, mut ticks) = (server_of(number), &clients[number as usize % 99], interval(INTERVAL));
+        let server = server_of(number);
+        let client = &clients[number as usize % 99];
+        let mut ticks = interval(INTERVAL);
         match api {
             ApiKind::Channel => {
                 let session = client.open_session(TIMEOUT).await.unwrap();

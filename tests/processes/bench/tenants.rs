@@ -89,10 +89,12 @@ pub(crate) async fn measure(plan: &Plan, table: &mut Table) {
         flood::create_znodes(&build_client(&ensemble.servers[0], &flooding_token)).await;
         ensemble
     };
-    let (measured, second) = (start("tenants-measured").await, start("tenants-second").await);
+    let measured = start("tenants-measured").await;
+    let second = start("tenants-second").await;
     let load = SteadyLoad::start(&measured.servers, &measured_token).await;
     for kind in FloodKind::ALL {
-        let (mut same, mut elsewhere) = (Vec::new(), Vec::new());
+        let mut same = Vec::new();
+        let mut elsewhere = Vec::new();
         for round in 0..plan.rounds {
             let mut runs = [("measured", &measured, &mut same), ("second", &second, &mut elsewhere)];
             // The ensembles alternate in being flooded first.
@@ -130,7 +132,8 @@ fn build_client(server: &Server, token: &str) -> Client {
 fn compare(same: &[Latencies], elsewhere: &[Latencies], request: usize, quantile: f64) -> [f64; 3] {
     let latencies =
         |runs: &[Latencies]| -> Vec<f64> { runs.iter().map(|run| milliseconds_at(&run[request], quantile)).collect() };
-    let (same, elsewhere) = (latencies(same), latencies(elsewhere));
+    let same = latencies(same);
+    let elsewhere = latencies(elsewhere);
     let ratios = same.iter().zip(&elsewhere).map(|(same, elsewhere)| same / elsewhere).collect();
     [median(same), median(elsewhere), median(ratios)]
 }
@@ -174,12 +177,15 @@ impl SteadyLoad {
             assert!(matches!(first, Some(Ok(WatchEvent::Created { .. }))), "the watch did not start: {first:?}");
             watches.spawn(time_events(watch, began, count as u64));
         }
-        let (mut calls, mut ticks) = (JoinSet::new(), tokio::time::interval(INTERVAL));
+        let mut calls = JoinSet::new();
+        let mut ticks = tokio::time::interval(INTERVAL);
         for client in self.clients.iter().cycle().take(count) {
             ticks.tick().await;
             calls.spawn(time_calls(client.clone(), began));
         }
-        let (mut gets, mut sets, mut events) = (histogram(), histogram(), histogram());
+        let mut gets = histogram();
+        let mut sets = histogram();
+        let mut events = histogram();
         for (get, set) in calls.join_all().await {
             gets.saturating_record(get);
             sets.saturating_record(set);

@@ -51,7 +51,9 @@ pub(crate) async fn measure(plan: &Plan, against: Option<&Path>, table: &mut Tab
     let dir = tempfile::tempdir_in(&plan.dir).unwrap();
     let (auth_file, token) = tokens::create_issuer(dir.path());
     let setup = Setup { plan, certificate: Certificate::create(dir.path()), auth_file, token };
-    let (none, one, two) = (setup.start(against, 0).await, setup.start(None, 1).await, setup.start(None, 2).await);
+    let none = setup.start(against, 0).await;
+    let one = setup.start(None, 1).await;
+    let two = setup.start(None, 2).await;
     let other = if against.is_some() { "the other build" } else { "without API threads" };
     for api in [ApiKind::Unary, ApiKind::Rest, ApiKind::ZooKeeper] {
         for (name, is_write, target) in [("get", false, READ_MICROS_MAX), ("set", true, WRITE_MICROS_MAX)] {
@@ -65,7 +67,8 @@ pub(crate) async fn measure(plan: &Plan, against: Option<&Path>, table: &mut Tab
             table.add_at_most(&format!("{api:?} {name}, 64 x 1"), target, main, "µs CPU/op of the main thread", &note);
         }
     }
-    let (mut ratios, mut rates) = (Vec::new(), Vec::new());
+    let mut ratios = Vec::new();
+    let mut rates = Vec::new();
     for _ in 0..plan.rounds {
         let rate = setup.handshake_rate(&two).await;
         ratios.push(rate / setup.handshake_rate(&one).await);
@@ -105,7 +108,8 @@ impl Setup<'_> {
             }
             ApiKind::Rest => {
                 let (method, body) = if is_write { ("PUT", str::from_utf8(&data).unwrap()) } else { ("GET", "") };
-                let (token, length) = (&self.token, body.len());
+                let token = &self.token;
+                let length = body.len();
                 let request = format!(
                     "{method} /v1/znodes{PATH} HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {token}\r\n\
                      content-length: {length}\r\n\r\n{body}"

@@ -43,7 +43,8 @@ async fn open_stream(
 
 /// Returns the number of notifications and of started watches in a response. A notification is one event for one watch.
 fn count_items(response: &v1::WatchResponse) -> (u64, u64) {
-    let (mut notifications, mut started) = (0, 0);
+    let mut notifications = 0;
+    let mut started = 0;
     for item in &response.items {
         match &item.item {
             Some(Item::Events(events)) => notifications += (item.watch_ids.len() * events.events.len()) as u64,
@@ -86,7 +87,8 @@ async fn measure_notifications(
     streams: Vec<(mpsc::Sender<v1::WatchRequest>, Streaming<v1::WatchResponse>)>,
     watches_each: u64,
 ) -> (f64, f64) {
-    let (before, began) = (server.stats().cpu_micros, Instant::now());
+    let before = server.stats().cpu_micros;
+    let began = Instant::now();
     let mut readers = JoinSet::new();
     for (sender, mut stream) in streams {
         readers.spawn(async move {
@@ -95,7 +97,8 @@ async fn measure_notifications(
             received
         });
     }
-    let (deadline, data) = (distant_deadline(), payload());
+    let deadline = distant_deadline();
+    let data = payload();
     let next = |id| (id < changes).then(|| set(path.into(), data.clone()));
     run_operations(server.grpc().await, outstanding, deadline, next).await;
     let total: u64 = readers.join_all().await.into_iter().sum();
@@ -156,7 +159,8 @@ pub(crate) async fn measure_resumption(plan: &Plan, table: &mut Table) {
     let history = (128_u64 << 20).to_string();
     let server = super::start(plan, "resume", &["--history-bytes", &history]);
     create_znode(&server, "/a").await;
-    let (deadline, data) = (distant_deadline(), payload());
+    let deadline = distant_deadline();
+    let data = payload();
     run_operations(server.grpc().await, 256, deadline, |id| (id < CHANGES).then(|| set("/a".into(), data.clone())))
         .await;
     // The first item of a new watch has the current zxid.
@@ -166,7 +170,9 @@ pub(crate) async fn measure_resumption(plan: &Plan, table: &mut Table) {
     let item = stream.message().await.unwrap().unwrap().items.remove(0).item;
     let Some(Item::Created(created)) = item else { panic!("the watch did not start: {item:?}") };
     let start = created.zxid - CHANGES;
-    let (cpu_before, memory_before, began) = (server.stats().cpu_micros, server.stats().resident_bytes, Instant::now());
+    let cpu_before = server.stats().cpu_micros;
+    let memory_before = server.stats().resident_bytes;
+    let began = Instant::now();
     let mut readers = JoinSet::new();
     let mut peak_memory = memory_before;
     for _ in 0..WATCHES / WATCHES_EACH {

@@ -173,14 +173,16 @@ pub(crate) async fn run_requests(
     // When each outstanding request was sent.
     let mut sent: VecDeque<Instant> = VecDeque::new();
     // `free` is the number of requests that can be sent before the next reply.
-    let (mut id, mut free) = (0, outstanding);
+    let mut id = 0;
+    let mut free = outstanding;
     loop {
         let now = Instant::now();
         while free > 0 && now < until {
             let Some(request) = next(id) else { break };
             connection.push(&request);
             sent.push_back(now);
-            (id, free) = (id + 1, free - 1);
+            id += 1;
+            free -= 1;
         }
         connection.flush().await.unwrap();
         if sent.is_empty() {

@@ -58,7 +58,8 @@ pub(crate) async fn measure(plan: &Plan, table: &mut Table) -> Vec<Panel> {
 
     let ensemble = DirectEnsemble::start(plan, "zookeeper-api-three", THREE_VOTERS, &UNLIMITED_CONNECTIONS).await;
     let zookeepers = zookeeper::start_three(&installation, &plan.dir.join("zookeeper-api-zookeepers")).await;
-    let (servers, zookeepers) = (Vec::from_iter(&ensemble.servers), Vec::from_iter(&zookeepers));
+    let servers = Vec::from_iter(&ensemble.servers);
+    let zookeepers = Vec::from_iter(&zookeepers);
     let services = Services::prepare(&servers, &zookeepers).await;
     services.compare("three servers", Concurrency::PIPELINED, THREE_SERVERS_PIPELINED, plan, table).await;
     services.compare("three servers", Concurrency::SINGLE, [f64::INFINITY; 3], plan, table).await;

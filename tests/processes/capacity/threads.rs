@@ -100,7 +100,8 @@ async fn event_precedes_the_reply_that_shows_its_change() {
 #[tokio::test]
 async fn no_request_begins_after_its_token_is_revoked() {
     let files = AuthFiles::create();
-    let (server, token) = (start(Some(&files)), files.mint("--subject alice --scope super"));
+    let server = start(Some(&files));
+    let token = files.mint("--subject alice --scope super");
     let operator = builder(&server).token(files.mint(OPERATOR)).build();
     operator.create("/a", "").await.unwrap();
     let login = Request::Auth { kind: 0, scheme: "jwt".into(), credentials: Some(token.as_bytes()) };

@@ -79,14 +79,17 @@ impl Project {
     /// The same for each request with [`HELD`].
     fn relay_each(&self, meanwhile: impl FnMut() + Send + 'static) -> String {
         let relay = TcpListener::bind("127.0.0.1:0").unwrap();
-        let (address, target) = (relay.local_addr().unwrap().to_string(), self.server.address("grpc").to_owned());
+        let address = relay.local_addr().unwrap().to_string();
+        let target = self.server.address("grpc").to_owned();
         let meanwhile = Arc::new(Mutex::new(meanwhile));
         thread::spawn(move || {
             for mut client in relay.incoming().flatten() {
                 let mut server = TcpStream::connect(&target).unwrap();
                 client.set_nodelay(true).and(server.set_nodelay(true)).unwrap();
-                let (mut replies, mut to_client) = (server.try_clone().unwrap(), client.try_clone().unwrap());
-                let (meanwhile, mut bytes) = (meanwhile.clone(), [0; 4096]);
+                let mut replies = server.try_clone().unwrap();
+                let mut to_client = client.try_clone().unwrap();
+                let meanwhile = meanwhile.clone();
+                let mut bytes = [0; 4096];
                 thread::spawn(move || io::copy(&mut replies, &mut to_client));
                 thread::spawn(move || {
                     while let Ok(count @ 1..) = client.read(&mut bytes) {
@@ -122,7 +125,8 @@ async fn only_the_difference_is_written_and_subscribers_get_it_at_once() {
         .write("old/a", "");
     it.write(".git/HEAD", "ref").write("text", "1\n2\n").apply("", 0, "8 created");
     assert_eq!(it.client.get("/app/%data").await.unwrap().data.unwrap(), [0xff][..]);
-    let (zxid, mut watch) = (it.zxid().await, it.client.watch("/app").kind(WatchKind::Recursive).start());
+    let zxid = it.zxid().await;
+    let mut watch = it.client.watch("/app").kind(WatchKind::Recursive).start();
     watch.next().await.unwrap().unwrap();
     assert_eq!(it.apply("--prune", 0, "0 deleted, 8 unchanged") + &it.apply("-n --exit-code", 0, ""), "");
 

@@ -47,7 +47,8 @@ async fn count_until_stopped(address: String, stop: Arc<AtomicBool>) -> BTreeMap
 #[test]
 fn backup_during_writes_is_the_exact_state_at_one_zxid() {
     let server = Server::start();
-    let (cli, dir) = (Cli::of(&server), tempfile::tempdir().unwrap());
+    let cli = Cli::of(&server);
+    let dir = tempfile::tempdir().unwrap();
     let stop = Arc::new(AtomicBool::new(false));
     let counting = count_until_stopped(server.address("grpc").to_owned(), Arc::clone(&stop));
     let counting = std::thread::spawn(|| runtime().block_on(counting));
@@ -93,7 +94,8 @@ fn backup_during_writes_is_the_exact_state_at_one_zxid() {
 fn backup_needs_force_to_replace_a_file_and_is_readable_by_its_owner_only() {
     use std::os::unix::fs::PermissionsExt as _;
     let server = Server::start();
-    let (cli, dir) = (Cli::of(&server), tempfile::tempdir().unwrap());
+    let cli = Cli::of(&server);
+    let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("b");
     let file = file.to_str().unwrap();
     std::fs::write(file, "precious").unwrap();
@@ -110,7 +112,8 @@ fn backup_needs_force_to_replace_a_file_and_is_readable_by_its_owner_only() {
 #[test]
 fn restore_without_a_terminal_needs_yes() {
     let server = Server::start();
-    let (cli, dir) = (Cli::of(&server), tempfile::tempdir().unwrap());
+    let cli = Cli::of(&server);
+    let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("b");
     let file = file.to_str().unwrap();
     cli.run_ok(&["backup", file]);
@@ -123,7 +126,8 @@ fn restore_without_a_terminal_needs_yes() {
 #[test]
 fn backup_and_restore_need_all_permissions_on_the_root() {
     let server = Server::start();
-    let (cli, dir) = (Cli::of(&server), tempfile::tempdir().unwrap());
+    let cli = Cli::of(&server);
+    let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("all.snapshot");
     let backup = || cli.run(&["backup", "--force", file.to_str().unwrap()]);
     let by_http = || runtime().block_on(server.rest().get("/v1/cluster/snapshot")).unwrap();
@@ -140,7 +144,8 @@ fn backup_and_restore_need_all_permissions_on_the_root() {
 #[test]
 fn inspect_reports_the_offset_of_the_damage() {
     let server = Server::start();
-    let (cli, dir) = (Cli::of(&server), tempfile::tempdir().unwrap());
+    let cli = Cli::of(&server);
+    let dir = tempfile::tempdir().unwrap();
     cli.run_ok(&["create", "/a", "some data"]);
     let file = dir.path().join("b");
     let file = file.to_str().unwrap();
@@ -163,16 +168,19 @@ fn inspect_reports_the_offset_of_the_damage() {
 
 #[test]
 fn backup_that_is_cut_off_leaves_no_file() {
-    let (server, dir) = (Server::start(), tempfile::tempdir().unwrap());
+    let server = Server::start();
+    let dir = tempfile::tempdir().unwrap();
     for path in ["/a", "/b", "/c"] {
         assert_eq!(Cli::of(&server).run_with(&["create", path, "-"], &vec![b'x'; 1_000_000]).code, 0);
     }
-    let (relay, address) = (TcpListener::bind("127.0.0.1:0").unwrap(), server.address("grpc").to_owned());
+    let relay = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = server.address("grpc").to_owned();
     let cli = Cli::at(&relay.local_addr().unwrap().to_string());
     std::thread::spawn(move || {
         for near in relay.incoming().flatten() {
             let far = TcpStream::connect(&address).unwrap();
-            let (mut requests, mut to_server) = (near.try_clone().unwrap(), far.try_clone().unwrap());
+            let mut requests = near.try_clone().unwrap();
+            let mut to_server = far.try_clone().unwrap();
             std::thread::spawn(move || io::copy(&mut requests, &mut to_server));
             std::thread::spawn(move || {
                 io::copy(&mut far.take(2_000_000), &mut &near).and(near.shutdown(Shutdown::Both))
@@ -186,7 +194,8 @@ fn backup_that_is_cut_off_leaves_no_file() {
 #[test]
 fn failed_or_interrupted_backup_leaves_no_file() {
     let mut server = Server::start();
-    let (cli, dir) = (Cli::of(&server), tempfile::tempdir().unwrap());
+    let cli = Cli::of(&server);
+    let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("b");
     let start = |mut command: Command| {
         let backup = RunningCommand::start(&mut command);
@@ -224,8 +233,10 @@ fn failed_or_interrupted_backup_leaves_no_file() {
 
 #[test]
 fn series_keeps_the_latest_backups_and_other_files() {
-    let (mut server, dir) = (Server::start(), tempfile::tempdir().unwrap());
-    let (cli, series) = (Cli::of(&server), dir.path().to_str().unwrap());
+    let mut server = Server::start();
+    let dir = tempfile::tempdir().unwrap();
+    let cli = Cli::of(&server);
+    let series = dir.path().to_str().unwrap();
     let last_backup = || runtime().block_on(server.rest().metric("quorate_backup_timestamp_seconds"));
     let [oldest, old, of_wrong_clock, abandoned, other] = [
         "20200101T000000Z.qsnap",
@@ -267,7 +278,8 @@ fn series_keeps_the_latest_backups_and_other_files() {
 
 #[test]
 fn export_for_zookeeper_has_only_schemes_that_it_knows() {
-    let (server, dir) = (Server::start(), tempfile::tempdir().unwrap());
+    let server = Server::start();
+    let dir = tempfile::tempdir().unwrap();
     let cli = Cli::of(&server);
     cli.run_ok(&["create", "/private", "x", "ip:127.0.0.1:cdrwa,subtree:protected:"]);
     let summary = cli.json(&["export-zookeeper", dir.path().to_str().unwrap()]);

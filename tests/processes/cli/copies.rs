@@ -15,7 +15,8 @@ const HOUR: Duration = Duration::from_secs(3_600);
 
 fn start() -> (Server, Cli, Client) {
     let server = Server::start();
-    let (cli, client) = (Cli::of(&server), Client::builder().addresses([server.address("grpc")]).build());
+    let cli = Cli::of(&server);
+    let client = Client::builder().addresses([server.address("grpc")]).build();
     (server, cli, client)
 }
 
@@ -38,7 +39,8 @@ async fn znodes(client: &Client, top: &str) -> Vec<TreeNode> {
 /// Makes random changes. Returns their results and the states between them, in which only the order shows the sequence
 /// numbers. No container is left empty, because the results would depend on the time.
 async fn operate(client: &Client, top: &str, seed: u64) -> Vec<String> {
-    let (mut random, mut seen) = (Random::from_seed(seed), Vec::new());
+    let mut random = Random::from_seed(seed);
+    let mut seen = Vec::new();
     for step in 0..40 {
         let all = znodes(client, top).await;
         seen.extend(all.iter().map(|TreeNode { path, data, acl, mode, .. }| {
@@ -82,7 +84,8 @@ async fn operate(client: &Client, top: &str, seed: u64) -> Vec<String> {
 async fn random_subtrees_and_their_copies_give_the_same_results() {
     let (_server, cli, client) = start();
     for seed in 1..=2 {
-        let (original, mut copies) = (format!("/{seed}"), Vec::new());
+        let original = format!("/{seed}");
+        let mut copies = Vec::new();
         client.create(&original, "").await.unwrap();
         operate(&client, &original, seed).await;
         for (format, command) in ["ndjson", "json", "tar"].into_iter().flat_map(|it| COMMANDS.map(|to| (it, to))) {
@@ -139,8 +142,10 @@ fn only_sequence_numbers_raise_the_counter_also_in_a_copy_of_a_copy() {
 
 #[test]
 fn ordinary_files_new_names_and_znodes_with_a_ttl_raise_no_counter() {
-    let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
-    let (cli, files) = (Cli::of(&server), directory.path().to_str().unwrap());
+    let server = Server::start();
+    let directory = tempfile::tempdir().unwrap();
+    let cli = Cli::of(&server);
+    let files = directory.path().to_str().unwrap();
     std::fs::write(directory.path().join("account-120000789012"), "x").unwrap();
     cli.run_ok(&["apply", files, "--to", "/files"]);
     let archive = std::process::Command::new("tar").args(["-cC", files, "."]).output().unwrap();

@@ -119,13 +119,16 @@ async fn strict_no_overlap_outlasts_an_election_and_ends_the_service_of_a_lost_h
     let leader = ensemble.leader().await;
     let at =
         |ids: &[u8]| Cli::at(&ids.iter().map(|id| ensemble.server(*id).address("grpc")).collect::<Vec<_>>().join(","));
-    let (alone, others) = (at(&[leader]), at(&ensemble.others(leader)));
+    let alone = at(&[leader]);
+    let others = at(&ensemble.others(leader));
     let start = |cli, path, timeout| {
         Succession::start(cli, &others, path, &["--no-overlap", "--grace=60s", "--session-timeout", timeout], false)
     };
     let all = at(&[1, 2, 3]);
     let healthy = ["/a", "/b", "/c"].map(|path| start(&all, path, "10s"));
-    let (patient, hasty, hanging) = (start(&alone, "/d", "12s"), start(&alone, "/e", "6s"), start(&all, "/f", "6s"));
+    let patient = start(&alone, "/d", "12s");
+    let hasty = start(&alone, "/e", "6s");
+    let hanging = start(&all, "/f", "6s");
     hanging.leader.signal("STOP");
     ensemble.server(leader).pause();
     assert_eq!(hasty.finish(8, "--no-overlap"), "");

@@ -6,7 +6,8 @@ use super::*;
 
 #[test]
 fn command_passes_a_server_that_hangs() {
-    let (hanging, working) = (Server::start(), Server::start());
+    let hanging = Server::start();
+    let working = Server::start();
     hanging.pause();
     // The order is random, so the address of the hanging server comes first in 3 of 4 commands.
     let cli = Cli::at(&[&hanging, &hanging, &hanging, &working].map(|server| server.address("grpc")).join(","));

@@ -70,7 +70,8 @@ fn imported_znodes_equal_the_exported_znodes() {
 #[test]
 fn interrupted_export_leaves_no_file() {
     let server = Server::start();
-    let (cli, dir) = (Cli::of(&server), tempfile::tempdir().unwrap());
+    let cli = Cli::of(&server);
+    let dir = tempfile::tempdir().unwrap();
     // Enough data that the export takes some time.
     let large = "x".repeat(1_000_000);
     for number in 0..16 {
@@ -153,7 +154,8 @@ fn import_needs_the_parents_that_are_not_in_the_file() {
 #[test]
 fn importer_with_a_password_is_not_left_in_any_acl() {
     let server = Server::start();
-    let (cli, dir) = (Cli::of(&server), tempfile::tempdir().unwrap());
+    let cli = Cli::of(&server);
+    let dir = tempfile::tempdir().unwrap();
     let password = dir.path().join("password");
     std::fs::write(&password, "me:secret").unwrap();
     cli.run_lines(&["create -p /app/a/b x", "setAcl /app world:anyone:r", "protect /private world:anyone:crwa"]);

@@ -94,7 +94,8 @@ fn refused_connections_and_timeouts_have_different_exit_codes() {
 
 #[test]
 fn command_exits_at_its_timeout_while_the_token_file_blocks() {
-    let (server, dir) = (Server::start(), tempfile::tempdir().unwrap());
+    let server = Server::start();
+    let dir = tempfile::tempdir().unwrap();
     let pipe = dir.path().join("token");
     assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
     let arguments = ["--timeout", "300ms", "--token-file", pipe.to_str().unwrap(), "get", "/"];

@@ -101,7 +101,8 @@ fn endless_value_is_refused_without_being_read_to_its_end() {
 
 #[test]
 fn changed_exports_are_read_or_explained() {
-    let (server, dir) = (Server::start(), tempfile::tempdir().unwrap());
+    let server = Server::start();
+    let dir = tempfile::tempdir().unwrap();
     let import = |file: &[u8]| Cli::of(&server).run_with(&["import", "-n", "-"], file);
     let exports = exports(&json!({"path": "/a/b", "ttl_ms": 1000}));
     for export in &exports {

@@ -123,13 +123,15 @@ impl Stage {
     }
 
     async fn check(&self, example: Example<'_>) {
-        let (line, user) = (example.line, (!example.is_anonymous).then_some("me"));
+        let line = example.line;
+        let user = (!example.is_anonymous).then_some("me");
         let top = self.subtree(example.before).await;
         let before = self.state(&top).await;
         assert_eq!(self.run(user, line, &top, usize::MAX).await, Some(0), "{line}");
         let after = self.state(&top).await;
         assert_eq!((after.len(), after["/a/x"].0.to_string()), (PATHS.len(), expand(example.after)), "{line}");
-        let (is_creation, is_handover) = (before.is_empty(), view(&after, "me", "").is_none());
+        let is_creation = before.is_empty();
+        let is_handover = view(&after, "me", "").is_none();
         let mut moments = 0;
         for writes in 1.. {
             let top = self.subtree(example.before).await;

@@ -38,7 +38,8 @@ fn command_gets_a_fencing_token_and_its_lock_is_released() {
     let cli = Cli::of(&server);
     let script = "echo $QUORATE_FENCING_TOKEN $QUORATE_FENCING_PATH; exit 41";
     let run = || cli.run(&["lock", "/locks/a", "--exec", "--", "sh", "-c", script]);
-    let (first, second) = (run(), run());
+    let first = run();
+    let second = run();
     assert_eq!((first.code, first.stderr.as_str()), (41, ""), "{first:?}");
     let token = |output: &CommandOutput| {
         let (token, path) = output.stdout.trim().split_once(' ').unwrap();

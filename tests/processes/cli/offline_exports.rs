@@ -25,7 +25,8 @@ impl Terminal {
 #[tokio::test]
 async fn export_without_a_server_equals_that_of_the_server() {
     let mut server = Server::start();
-    let (it, client) = (Terminal::of(&server), client_of(&server));
+    let it = Terminal::of(&server);
+    let client = client_of(&server);
     it.ok("backup old");
     it.cli.run_lines(&[
         "create -p /app/zookeeper/empty ''",
@@ -64,7 +65,8 @@ async fn export_without_a_server_equals_that_of_the_server() {
 #[tokio::test]
 async fn deleted_subtree_comes_back_in_one_transaction_and_all_else_stays() {
     let server = Server::start();
-    let (it, client) = (Terminal::of(&server), client_of(&server));
+    let it = Terminal::of(&server);
+    let client = client_of(&server);
     let acl =
         |number: usize| format!("ip:127.0.0.1:cdrwa,digest:user{}:c2VjcmV0:r", number % 7).parse::<Acl>().unwrap();
     let creates = (0..1_500).map(|number| {
@@ -73,7 +75,8 @@ async fn deleted_subtree_comes_back_in_one_transaction_and_all_else_stays() {
     });
     it.ok("create /app");
     creates.fold(client.multi(), |multi, create| multi.add(create)).await.unwrap().into_result().unwrap();
-    let (before, cache) = (read(&client, "/app").await, CachedTree::start(&client, "/app"));
+    let before = read(&client, "/app").await;
+    let cache = CachedTree::start(&client, "/app");
     cache.ready().await.unwrap();
     let session = client.open_session(WAIT_MAX).await.unwrap();
     let held = Lock::new(&session, "/other/lock").acquire().await.unwrap();
@@ -164,7 +167,8 @@ fn wrong_or_damaged_source_changes_nothing() {
 
 #[test]
 fn damaged_or_cut_log_changes_nothing() {
-    let (mut source, server) = (Server::start(), Server::start());
+    let mut source = Server::start();
+    let server = Server::start();
     Cli::of(&source).run_lines(&["create -p /app/a 1", "create /app/b marked", "create /app/c", "create /app/d"]);
     source.stop();
     let it = Terminal { cli: Cli::of(&server), ..Terminal::of(&source) };
@@ -189,7 +193,8 @@ fn cut_pipe_changes_nothing() {
     it.ok("backup saved");
     for format in ["ndjson", "json", "tar"] {
         it.ok("set /app/a wrong");
-        let (before, export) = (it.ok("export"), it.ok(&format!("export /app --backup saved --format {format}")));
+        let before = it.ok("export");
+        let export = it.ok(&format!("export /app --backup saved --format {format}"));
         let apply = |length| run_to_end(it.command("apply - --to /app --prune"), &export.as_bytes()[..length]);
         // A cut between two entries is the hardest to notice.
         let is_boundary =

@@ -54,13 +54,16 @@ impl Fixture {
 #[test]
 fn backup_and_log_restore_the_state_before_a_mistake() {
     let fixture = Fixture::start(&[]);
-    let (cli, backup, log) = (&fixture.cli, fixture.file("backup"), fixture.data_dir());
+    let cli = &fixture.cli;
+    let backup = fixture.file("backup");
+    let log = fixture.data_dir();
     cli.run_ok(&["create", "-p", "/app/config", "1"]);
     cli.run_ok(&["backup", &backup]);
     cli.run_ok(&["set", "/app/config", "2"]);
     cli.run_ok(&["create", "-s", "/app/job-", "work"]);
     cli.run_ok(&["setAcl", "/app/config", "world:anyone:cdrwa"]);
-    let (before, expected) = (fixture.tree(), fixture.file("expected"));
+    let before = fixture.tree();
+    let expected = fixture.file("expected");
     let digest = cli.json(&["backup", &expected])["digest"].clone();
     let mistake = format!("{:#x}", fixture.last_zxid() + 1);
     cli.run_ok(&["deleteall", "/app", "--yes"]);
@@ -87,7 +90,9 @@ fn backup_and_log_restore_the_state_before_a_mistake() {
 #[test]
 fn interrupted_replay_leaves_no_file() {
     let fixture = Fixture::start(&[]);
-    let (log, pipe, out) = (fixture.data_dir(), fixture.file("pipe"), fixture.file("out"));
+    let log = fixture.data_dir();
+    let pipe = fixture.file("pipe");
+    let out = fixture.file("out");
     assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
     // The replay waits for a backup in the pipe.
     let replay = fixture.cli.start(&["snapshot", "replay", &pipe, "--log", &log, "--out", &out]);
@@ -103,7 +108,8 @@ fn interrupted_replay_leaves_no_file() {
 fn data_directory_restores_earlier_states_without_a_backup() {
     let mut fixture = Fixture::start(&[]);
     fixture.cli.run_ok(&["create", "/a", "1"]);
-    let (before, zxid_before) = (fixture.tree(), fixture.last_zxid());
+    let before = fixture.tree();
+    let zxid_before = fixture.last_zxid();
     // A backup also leaves a snapshot in the data directory.
     fixture.cli.run_ok(&["backup", &fixture.file("unused")]);
     let created = fixture.cli.json(&["create", "/b"]);
@@ -131,7 +137,10 @@ fn data_directory_restores_earlier_states_without_a_backup() {
 #[test]
 fn states_that_the_log_cannot_rebuild_are_refused() {
     let fixture = Fixture::start(&["--segment-bytes", "1MiB", "--snapshot-bytes", "1MiB"]);
-    let (cli, old, log, out) = (&fixture.cli, fixture.file("old"), fixture.data_dir(), fixture.file("out"));
+    let cli = &fixture.cli;
+    let old = fixture.file("old");
+    let log = fixture.data_dir();
+    let out = fixture.file("out");
     cli.run_ok(&["create", "/a"]);
     cli.run_ok(&["backup", &old]);
     let replay = |options: &[&str], message: &str| {

@@ -75,7 +75,8 @@ fn restore_names_the_subtrees_whose_acls_change() {
 
 #[test]
 fn restore_of_a_tenant_names_only_its_subtrees() {
-    let (fixture, member) = (Fixture::start(), "owner --tenant shop");
+    let fixture = Fixture::start();
+    let member = "owner --tenant shop";
     fixture.run_all(OPERATOR, &["tenant create shop"]);
     fixture.run_all(member, &["create -p /team/a"]);
     fixture.run_all(OWNER, &["create /old", "protect /old/team"]);

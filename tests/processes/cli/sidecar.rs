@@ -111,7 +111,8 @@ fn command_runs_with_combined_changes_also_after_a_compaction() {
 #[test]
 fn failed_command_is_repeated_until_it_succeeds() {
     let mut server = Server::start();
-    let (cli, dir) = (Cli::of(&server), tempfile::tempdir().unwrap());
+    let cli = Cli::of(&server);
+    let dir = tempfile::tempdir().unwrap();
     cli.run_ok(&words("create /app 1"));
     let line = format!("watch /app --exec-retry 10ms --state-file {}/state", dir.path().display());
     let fails_once = format!("! mkdir {}/failed 2>/dev/null; code=$?; cat; echo; exit $code", dir.path().display());
@@ -145,7 +146,8 @@ fn watching_command_gets_signals_and_need_not_read_its_input() {
 #[test]
 fn state_file_overwrites_nothing_else_and_need_not_be_writable() {
     let server = Server::start();
-    let (cli, dir) = (Cli::of(&server), tempfile::tempdir().unwrap());
+    let cli = Cli::of(&server);
+    let dir = tempfile::tempdir().unwrap();
     cli.run_ok(&words("create /app 1"));
     let file = dir.path().join("state");
     let start = || start_script(&cli, &["watch", "/app", "--state-file", file.to_str().unwrap()], "cat; echo");
@@ -169,7 +171,8 @@ fn state_file_overwrites_nothing_else_and_need_not_be_writable() {
 #[tokio::test]
 async fn service_is_registered_while_it_is_healthy() {
     let server = Server::start();
-    let (cli, dir) = (Cli::of(&server), tempfile::tempdir().unwrap());
+    let cli = Cli::of(&server);
+    let dir = tempfile::tempdir().unwrap();
     let health = dir.path().join("healthy");
     let check = format!("echo hidden; test -e {}", health.display());
     let script = "trap 'echo reloaded' USR1; trap '$0 ls /services/web 2>/dev/null; exit 9' TERM; echo up; \

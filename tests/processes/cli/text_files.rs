@@ -29,8 +29,10 @@ fn save_again(file: &Path, encode: fn(&str) -> Vec<u8>) -> String {
 #[test]
 fn settings_keys_certificates_and_tokens_are_read() {
     for encode in ENCODINGS {
-        let (files, authority) = (AuthFiles::create(), CertificateAuthority::new());
-        let (dir, certificate) = (files.dir(), authority.issue("127.0.0.1"));
+        let files = AuthFiles::create();
+        let authority = CertificateAuthority::new();
+        let dir = files.dir();
+        let certificate = authority.issue("127.0.0.1");
         let pem =
             [&certificate.cert, &certificate.key, &authority.ca(), &dir.join("local.key"), &dir.join("local.pub")];
         let [cert, key, ca, ..] = pem.map(|file| save_again(file, encode));

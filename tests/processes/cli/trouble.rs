@@ -81,7 +81,8 @@ async fn members_come_from_the_leader_if_any_given_server_reaches_it() {
         start(EnsembleOptions { is_impatient: true, ..EnsembleOptions::default() }).await;
     ensemble.network().isolate(cut_off);
     Cli::of(ensemble.server(cut_off)).wait_for_first_line(&["there is no quorum"]);
-    let (alone, series) = (Cli::of(ensemble.server(cut_off)), tempfile::tempdir().unwrap());
+    let alone = Cli::of(ensemble.server(cut_off));
+    let series = tempfile::tempdir().unwrap();
     assert!(alone.run(&["members"]).stderr.contains("other servers may know more"));
     let backup = alone.run(&["--timeout", "1s", "backup", "--keep", "1", series.path().to_str().unwrap()]);
     assert_ne!(backup.code, 0, "an old state becomes part of a series");
@@ -93,11 +94,13 @@ async fn members_come_from_the_leader_if_any_given_server_reaches_it() {
 
 #[tokio::test]
 async fn full_disk_of_a_follower_is_shown_by_all_servers() {
-    let (disk, home) = (SmallDisk::mount(64 << 20), tempfile::tempdir().unwrap());
+    let disk = SmallDisk::mount(64 << 20);
+    let home = tempfile::tempdir().unwrap();
     std::os::unix::fs::symlink(disk.path(), home.path().join("server-1")).unwrap();
     let (ensemble, ..) =
         start(EnsembleOptions { dir: Some(home.path().to_owned()), ..EnsembleOptions::default() }).await;
-    let (full, other) = (Cli::of(ensemble.server(1)), Cli::of(ensemble.server(2)));
+    let full = Cli::of(ensemble.server(1));
+    let other = Cli::of(ensemble.server(2));
     other.run_ok(&["transfer-leadership", "3"]);
     // Joining a new leader needs space.
     other.run_ok(&["create", "/joined"]);
@@ -136,6 +139,7 @@ fn server_of_another_ensemble_is_named_as_the_reason() {
         let arguments = ["--server-id", id, "--member", &members, "--cluster-name", name].map(str::to_owned).to_vec();
         Server::start_with(ServerOptions { arguments, ..ServerOptions::default() })
     };
-    let (server, _other) = (start("1", "production"), start("2", "staging"));
+    let server = start("1", "production");
+    let _other = start("2", "staging");
     Cli::of(&server).wait_for_first_line(&["and of server 2 do not fit", "correct `cluster_name`"]);
 }

@@ -32,7 +32,8 @@ pub(super) struct WriteGate {
 
 impl WriteGate {
     pub(super) async fn start(server: &Server, api: &'static str, writes: usize) -> Arc<WriteGate> {
-        let (listener, target) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), server.address(api).to_owned());
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let target = server.address(api).to_owned();
         let address = listener.local_addr().unwrap().to_string();
         let gate = Arc::new(WriteGate { address, closed: Notify::new(), writes_left: writes.into() });
         let own = gate.clone();
@@ -58,7 +59,8 @@ impl WriteGate {
 
     /// The shell waits for each reply by itself.
     async fn relay_zookeeper(self: Arc<Self>, command: TcpStream, server: TcpStream) -> Relayed {
-        let ((mut requests, mut command), (mut replies, mut server)) = (command.into_split(), server.into_split());
+        let (mut requests, mut command) = command.into_split();
+        let (mut replies, mut server) = server.into_split();
         tokio::spawn(async move { tokio::io::copy(&mut replies, &mut command).await });
         loop {
             let mut frame = vec![0; requests.read_u32().await? as usize];
@@ -75,7 +77,8 @@ impl WriteGate {
         tokio::spawn(connection);
         let mut calls = h2::server::handshake(command).await?;
         while let Some((request, mut responder)) = calls.accept().await.transpose()? {
-            let ((head, mut requests), gate) = (request.into_parts(), self.clone());
+            let (head, mut requests) = request.into_parts();
+            let gate = self.clone();
             let is_channel = head.uri.path().ends_with("/Channel");
             let (response, mut upstream) =
                 server.clone().ready().await?.send_request(http::Request::from_parts(head, ()), false)?;
@@ -100,7 +103,8 @@ impl WriteGate {
                 Relayed::Ok(upstream.send_data(Bytes::new(), true)?)
             });
             tokio::spawn(async move {
-                let ((head, mut replies), mut buffer) = (response.await?.into_parts(), BytesMut::new());
+                let (head, mut replies) = response.await?.into_parts();
+                let mut buffer = BytesMut::new();
                 let is_end = head.headers.contains_key("grpc-status");
                 let mut downstream = responder.send_response(http::Response::from_parts(head, ()), is_end)?;
                 while let Some(message) = next_message(&mut replies, &mut buffer).await {

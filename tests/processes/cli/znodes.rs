@@ -104,7 +104,10 @@ fn ls_stat_and_tree_print_the_sample() {
     );
     let tree = cli.json_lines(&["tree", "/app", "--data"]);
     let shown: Vec<_> = tree.iter().map(|znode| (znode["path"].as_str().unwrap(), &znode["data"])).collect();
-    let (null, port, binary, empty) = (json!(null), json!("8080"), json!("AP8="), json!(""));
+    let null = json!(null);
+    let port = json!("8080");
+    let binary = json!("AP8=");
+    let empty = json!("");
     let expected = [
         ("/app", &null),
         ("/app/binary", &binary),

@@ -136,7 +136,8 @@ impl Fault {
 
     async fn strike(self, stage: &mut Stage) {
         stage.queue_for_locks().await;
-        let (listed, began) = (stage.instances().await, Instant::now());
+        let listed = stage.instances().await;
+        let began = Instant::now();
         if let Some(limit) = self.begin(stage).await {
             let what = format!("told of {self:?}");
             within(&what, limit, stage.beliefs.wait(&what, |belief| !belief.is_current)).await;
@@ -261,8 +262,8 @@ async fn strict_consumers_are_current_or_told() {
 async fn strict_consumers_outlast_all_faults_in_any_order() {
     let seed = std::env::var("QUORATE_SEED").map_or(1, |seed| seed.parse().unwrap());
     report::note(&format!("fault scenarios: QUORATE_SEED={seed}"));
-    let (mut all, mut rng) =
-        ([&REFUSALS[..], &DETOURS, &OUTAGES, &[RollingRestart, RestoredBackup, InvalidValue]].concat(), Rng::new(seed));
+    let mut all = [&REFUSALS[..], &DETOURS, &OUTAGES, &[RollingRestart, RestoredBackup, InvalidValue]].concat();
+    let mut rng = Rng::new(seed);
     all.sort_by_cached_key(|_| rng.next_u64());
     check(1, None, &all).await;
 }
@@ -301,7 +302,8 @@ async fn strict_consumers_that_start_in_an_outage_say_so() {
 #[tokio::test]
 #[ignore = "needs minutes: tests/run --long fault-scenarios"]
 async fn refused_consumers_make_one_attempt_in_a_few_seconds() {
-    let (mut stage, calls) = (Stage::start(1).await, Arc::default());
+    let mut stage = Stage::start(1).await;
+    let calls = Arc::default();
     stage.start_programs().await;
     // This test would be the one that repeats their requests.
     stage.beliefs.all.retain(|belief| belief.owner != "gateway");

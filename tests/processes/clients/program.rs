@@ -42,7 +42,8 @@ impl Program {
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).process_group(0);
         let title = format!("{command:?}");
         let mut process = command.spawn().unwrap_or_else(|error| panic!("cannot start {title}: {error}"));
-        let (input, output) = (process.stdin.take(), BufReader::new(process.stdout.take().unwrap()));
+        let input = process.stdin.take();
+        let output = BufReader::new(process.stdout.take().unwrap());
         thread::spawn(move || {
             for line in output.lines().map_while(Result::ok) {
                 let line = serde_json::from_str(&line).unwrap_or(Value::String(line));

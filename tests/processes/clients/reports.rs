@@ -97,7 +97,8 @@ impl Reports {
         for ClientReport { title, turns, .. } in &self.clients {
             for (number, turn) in (1_u64..).zip(turns) {
                 assert_eq!(turn["turn"], number, "{title} has reported {turn}");
-                let (value, token) = (turn["value"].as_u64().unwrap(), turn["token"].as_u64().unwrap());
+                let value = turn["value"].as_u64().unwrap();
+                let token = turn["token"].as_u64().unwrap();
                 assert_eq!(tokens.insert(value, token), None, "{title} has written the value {value} of another turn");
             }
         }
@@ -119,7 +120,9 @@ impl fmt::Display for Reports {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (index, ClientReport { title, events, turns, failures, .. }) in self.clients.iter().enumerate() {
             let separator = if index == 0 { "" } else { "; " };
-            let (turns, failures, events) = (turns.len(), failures.len(), events.len());
+            let turns = turns.len();
+            let failures = failures.len();
+            let events = events.len();
             write!(f, "{separator}{title}: {turns} turns, {failures} failures, {events} events")?;
         }
         Ok(())

@@ -110,7 +110,8 @@ struct Worker {
 impl Worker {
     /// Returns `false` if the lock was lost.
     async fn work(&self, turn: usize, znode: &str, token: u64) -> bool {
-        let (client, value) = (&self.client, read_counter(&self.client).await + 1);
+        let client = &self.client;
+        let value = read_counter(&self.client).await + 1;
         sleep(HOLD_TIME).await;
         let write = client.multi().add(client.check(znode).mzxid(token)).add(client.set("/counter", value.to_string()));
         let written = write.await.unwrap().into_result();

@@ -123,7 +123,8 @@ async fn random_requests_behave_as_with_zookeeper() {
             let steps = Generator::sequence(seed);
             let Comparison { compared, outcomes, known, first_difference } = pair.compare(&steps).await;
             let failed = first_difference.map(|(index, kind)| (kind, seed, steps[..=index].to_vec()));
-            let (steps, outcomes) = (steps.len(), outcomes.into_iter().collect());
+            let steps = steps.len();
+            let outcomes = outcomes.into_iter().collect();
             totals.add(Totals { steps, compared, known, outcomes, failed: failed.into_iter().collect() });
         }
     }));

@@ -15,7 +15,8 @@ use super::clients::{run, source};
 async fn client_session_survives_the_migration_from_zookeeper() {
     let installation = Installation::prepare(Path::new(env!("CARGO_TARGET_TMPDIR"))).unwrap();
     let home = tempfile::tempdir().unwrap();
-    let (zookeeper_dir, quorate_dir) = (home.path().join("zookeeper"), home.path().join("quorate"));
+    let zookeeper_dir = home.path().join("zookeeper");
+    let quorate_dir = home.path().join("quorate");
     let zookeeper = ZooKeeper::start(&installation, &zookeeper_dir, &ZooKeeperOptions::default()).await;
     let address = zookeeper.address().to_string();
 

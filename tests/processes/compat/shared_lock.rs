@@ -154,10 +154,12 @@ async fn locks_wait_for_the_holders_that_the_manual_names() {
     assert_eq!(kinds.len(), 11);
     let pairs = kinds.iter().flat_map(|holder| kinds.iter().map(move |asker| (holder, asker)));
     let checks = pairs.enumerate().map(async |(number, (holder, asker))| {
-        let (path, waits) = (format!("/{number}"), asker.waits_for(holder));
+        let path = format!("/{number}");
+        let waits = asker.waits_for(holder);
         let _held = libraries.ask(holder, &path, false).await.expect("the lock is free");
         let asked = libraries.ask(asker, &path, waits).await;
-        let (asker, holder) = ((asker.library, asker.name), (holder.library, holder.name));
+        let asker = (asker.library, asker.name);
+        let holder = (holder.library, holder.name);
         assert_eq!(asked.is_none(), waits, "whether {asker:?} waits for {holder:?}");
     });
     join_all(checks).await;

@@ -36,7 +36,9 @@ impl ChannelApi {
         let (requests, receiver) = mpsc::channel(16);
         let mut sessions = SessionServiceClient::new(connection).max_decoding_message_size(MESSAGE_BYTES_MAX);
         let stream = sessions.channel(ReceiverStream::new(receiver)).await.expect("the Channel opens");
-        let (responses, replies, events) = (stream.into_inner(), HashMap::new(), UnreadEvents::default());
+        let responses = stream.into_inner();
+        let replies = HashMap::new();
+        let events = UnreadEvents::default();
         ChannelApi { cluster_id, requests, responses, next_id: 1, replies, events }
     }
 

@@ -34,7 +34,8 @@ impl ClientProgram {
     pub async fn run_cases(name: &str, options: &[&str], address: &str, route: &str) -> usize {
         let mut program = ClientProgram::start(name, options, address).await;
         let mut failures = Vec::new();
-        let (mut case_count, mut step_count) = (0, 0);
+        let mut case_count = 0;
+        let mut step_count = 0;
         for (number, case) in vector::load().into_iter().enumerate().filter(|(_, case)| case.is_for("unary")) {
             case_count += 1;
             match supervise(run_steps(&case, "unary", &mut program, number)).await {

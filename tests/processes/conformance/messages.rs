@@ -121,7 +121,8 @@ fn multi_operation(step: &Arguments) -> v1::MultiOperation {
         "create" => {
             // A vector tests that the server rejects an operation with options of its own. These options contain
             // neither a session nor a `min_zxid`.
-            let (session, cluster_id) = (None, 0);
+            let session = None;
+            let cluster_id = 0;
             Operation::Create(v1::CreateRequest { options: options(step, session, cluster_id), ..create_request(step) })
         }
         "delete" => Operation::Delete(delete_request(step)),

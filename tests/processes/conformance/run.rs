@@ -35,7 +35,8 @@ struct Runner<'a, T> {
 /// number of the case is part of the path of its znode.
 pub(super) async fn run(case: &Case, api: &str, server: &Server, number: usize) -> Result<usize, String> {
     let running = async {
-        let (sessions, watches) = (BTreeMap::new(), BTreeMap::new());
+        let sessions = BTreeMap::new();
+        let watches = BTreeMap::new();
         let mut target = ApiTarget { api: Api::open(api, server).await, sessions, watches };
         run_steps(case, api, &mut target, number).await
     };

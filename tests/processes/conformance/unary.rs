@@ -105,7 +105,8 @@ impl UnaryApi {
         };
         let mut znodes = ZnodeServiceClient::new(self.connection.clone()).max_decoding_message_size(MESSAGE_BYTES_MAX);
         let mut stream = znodes.stream_tree(request).await.map_err(failure)?.into_inner();
-        let (mut nodes, mut zxid) = (Vec::new(), None);
+        let mut nodes = Vec::new();
+        let mut zxid = None;
         while let Some(part) = stream.message().await.map_err(failure)? {
             assert_eq!(*zxid.get_or_insert(part.zxid), part.zxid, "the parts of a tree have different zxids");
             nodes.extend(part.nodes.iter().map(messages::tree_node));

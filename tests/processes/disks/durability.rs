@@ -177,7 +177,10 @@ fn outcome_of_error(status: &tonic::Status) -> Outcome {
 /// Compares the znodes with the clients' logs. Returns the number of writes by outcome.
 async fn check(server: &Server, logs: &[WriteLog]) -> String {
     let mut znodes = ZnodeServiceClient::new(server.grpc().await).max_decoding_message_size(64 << 20);
-    let (mut acknowledged, mut refused, mut unknown, mut unknown_applied) = (0, 0, 0, 0);
+    let mut acknowledged = 0;
+    let mut refused = 0;
+    let mut unknown = 0;
+    let mut unknown_applied = 0;
     for (number, log) in logs.iter().enumerate() {
         let found = read_znodes(&mut znodes, &format!("/durability/{number}")).await;
         for write in &log.creates {

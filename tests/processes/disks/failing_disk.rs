@@ -158,7 +158,9 @@ async fn strict_slow_disk_delays_only_writes() {
     server.faults().slow_down(SLOW_SYNC, Duration::from_millis(1));
     let began = Instant::now();
     let writing = tokio::spawn(async move { write(&writer, WRITES).await });
-    let (reader, mut slowest, mut reads) = (client(&server), Duration::ZERO, 0);
+    let reader = client(&server);
+    let mut slowest = Duration::ZERO;
+    let mut reads = 0;
     while !writing.is_finished() || began.elapsed() < 2 * SESSION_TIMEOUT {
         let sent = Instant::now();
         let found = reader.get("/value").consistency(Consistency::Local).await.unwrap();

@@ -99,7 +99,8 @@ async fn strict_single_server_repairs_ten_megabytes_of_log() {
         client(&server).set("/large", vec![b'x'; 500_000]).upsert().await.unwrap();
     }
     create(&server, &PATHS).await;
-    let (segment, flipped) = (flip(&server).unwrap(), Instant::now());
+    let segment = flip(&server).unwrap();
+    let flipped = Instant::now();
     server.wait_for_log("log damaged").await;
     strict::at_most("finding a flipped bit", flipped.elapsed(), Duration::from_secs(30));
     wait_for_repair(&server, segment).await;

@@ -150,7 +150,8 @@ async fn write_does_not_wait_for_the_confirmation_of_the_previous_one() {
     let mut attempt = 0;
     let is_quick = async || {
         attempt += 1;
-        let (path, began) = (format!("/attempt-{attempt}"), Instant::now());
+        let path = format!("/attempt-{attempt}");
+        let began = Instant::now();
         put(&server, &path, "").await;
         Batch::find(&data_dir, &path).wait_for_confirmation(&data_dir).await;
         put(&server, &format!("{path}-next"), "").await;

@@ -80,7 +80,8 @@ async fn damaged_log_of_a_single_server_is_recovered_up_to_the_damage() {
     damage_record(&data_dir, "/n4");
 
     let error = stderr(&run_failing_server(&data_dir, &[]));
-    let (log, out) = (data_dir.to_str().unwrap(), configuration.data_dir("before.snapshot"));
+    let log = data_dir.to_str().unwrap();
+    let out = configuration.data_dir("before.snapshot");
     let replay = ["snapshot", "replay", "--log", log, "--out", out.to_str().unwrap()];
     let refused = stderr(&quorate(&replay));
     assert!(refused.contains(&format!("`--to {last}`")), "{refused}");

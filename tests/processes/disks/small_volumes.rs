@@ -36,7 +36,8 @@ fn used_bytes(volume: &Path) -> u64 {
 /// Rewrites the state until `total_bytes` are written. No write may fail. Returns the duration, and the peak of the
 /// used space on one of the volumes.
 async fn rewrite(client: &Client, total_bytes: u64, volumes: &[&Path]) -> (Duration, u64) {
-    let (began, mut peak_bytes) = (Instant::now(), 0);
+    let began = Instant::now();
+    let mut peak_bytes = 0;
     for round in 0..total_bytes / STATE_BYTES {
         let data = vec![round as u8; STATE_BYTES as usize / ZNODES];
         let writes = (0..ZNODES).map(|number| client.set(format!("/{number}"), data.clone()).upsert().send());
@@ -107,7 +108,8 @@ async fn server_frees_space_when_its_settings_do_not_fit_the_volume() {
     let mut server = Server::start_with(ServerOptions { data_dir, arguments, ..ServerOptions::default() });
     assert!(server.log().contains("snapshot_bytes = 100GiB does not fit the volume"), "{}", server.log());
     let total_bytes = 200 * MIB * report::scale() as u64;
-    let (mut refused, mut written) = (0, 0);
+    let mut refused = 0;
+    let mut written = 0;
     while written < total_bytes {
         let client = Client::builder().addresses([server.address("grpc")]).request_timeout(WAIT_MAX).build();
         let data = vec![(written / STATE_BYTES) as u8; STATE_BYTES as usize / ZNODES];

@@ -8,7 +8,8 @@ const HASH_SEED: u64 = 1;
 
 /// Reads the state in a complete snapshot, which is given in pieces.
 pub(crate) fn decode_snapshot(pieces: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Tree {
-    let (mut parser, mut decoder) = (SnapshotParser::default(), SnapshotDecoder::new(HASH_SEED));
+    let mut parser = SnapshotParser::default();
+    let mut decoder = SnapshotDecoder::new(HASH_SEED);
     pieces.into_iter().for_each(|piece| parser.push(piece.as_ref()));
     while let Some(part) = parser.next().unwrap() {
         if let SnapshotPart::Chunk(chunk) = part {

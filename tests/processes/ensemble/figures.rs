@@ -36,7 +36,8 @@ async fn full_and_busy_server_is_named_by_another_one() {
     let ensemble = Ensemble::start_with(EnsembleOptions { own_arguments, ..EnsembleOptions::default() });
     ensemble.wait_until_converged().await;
     let gateway = Gateway::start(&[ensemble.server(1).address("grpc")], &[]);
-    let (first, third) = (client(&ensemble, &[1]), ensemble.server(3).rest());
+    let first = client(&ensemble, &[1]);
+    let third = ensemble.server(3).rest();
     first.transfer_leadership().to(1).await.unwrap();
     for number in 0..9 {
         first.create(format!("/{number}"), vec![b'x'; 1_000_000]).await.unwrap();
@@ -50,7 +51,8 @@ async fn full_and_busy_server_is_named_by_another_one() {
         (all["problems"][0]["severity"] == "critical" && all["problems"][1].is_null()).then_some(all)
     };
     let all = wait::until("the memory of server 3 to be the only problem", poll).await;
-    let (problem, figures) = (&all["problems"][0], |id: usize| &all["servers"][id - 1]["figures"]);
+    let problem = &all["problems"][0];
+    let figures = |id: usize| &all["servers"][id - 1]["figures"];
     assert_eq!((&problem["server_id"], &problem["page"]), (&json!(3), &json!("reference/limits.md#memory")), "{all}");
     assert_eq!(figures(3)["memory_limit_bytes"], 8 << 20);
     assert!(figures(3)["reads_per_second"].as_f64() > Some(0.0) && figures(2)["reads_per_second"] == 0.0, "{all}");

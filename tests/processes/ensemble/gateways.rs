@@ -46,8 +46,10 @@ async fn clients_continue_through_another_gateway() {
     ensemble.wait_until_serving(&[1, 2, 3]).await;
     let servers: Vec<String> = [1, 2, 3].map(|id| ensemble.server(id).address("grpc").to_owned()).to_vec();
     let servers: Vec<&str> = servers.iter().map(String::as_str).collect();
-    let (mut first, mut second) = (Gateway::start(&servers, &[]), Gateway::start(&servers, &[]));
-    let (first_rest, second_rest) = (first.rest(), second.rest());
+    let mut first = Gateway::start(&servers, &[]);
+    let mut second = Gateway::start(&servers, &[]);
+    let first_rest = first.rest();
+    let second_rest = second.rest();
 
     put(&first_rest, "/app", "begin").await;
     let session = HttpSession::open(&first_rest).await;

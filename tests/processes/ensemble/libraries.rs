@@ -60,9 +60,11 @@ impl Writer {
 /// An address for each server. Clients shuffle their addresses, so an address gets its server when it is first used.
 async fn addresses_in_order(ensemble: &Ensemble, servers: &[u8]) -> Vec<String> {
     let unused: Vec<String> = servers.iter().map(|id| ensemble.server(*id).address("grpc").to_owned()).collect();
-    let (unused, mut addresses) = (Arc::new(Mutex::new(unused)), Vec::new());
+    let unused = Arc::new(Mutex::new(unused));
+    let mut addresses = Vec::new();
     for _ in servers {
-        let (listener, unused) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), Arc::clone(&unused));
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let unused = Arc::clone(&unused);
         addresses.push(listener.local_addr().unwrap().to_string());
         tokio::spawn(async move {
             let mut server = None;

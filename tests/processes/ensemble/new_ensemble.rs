@@ -27,7 +27,8 @@ struct Backup {
 impl Backup {
     async fn take(client: &Client) -> Backup {
         let snapshot = client.snapshot().await.unwrap();
-        let (zxid, digest) = (snapshot.zxid, snapshot.digest.clone());
+        let zxid = snapshot.zxid;
+        let digest = snapshot.digest.clone();
         Backup { zxid, digest, pieces: snapshot.try_collect().await.unwrap() }
     }
 

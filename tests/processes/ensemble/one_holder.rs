@@ -110,7 +110,8 @@ impl Holder<'_> {
         let new_session = Connection::new_session(TIMEOUT.as_millis() as i32);
         let (mut connection, _) = Connection::connect(address, &new_session).await.unwrap();
         let path = format!("{}/lock-", self.path);
-        let (acl, flags) = (Some(vec![OPEN_ACL]), create_flags::EPHEMERAL_SEQUENTIAL);
+        let acl = Some(vec![OPEN_ACL]);
+        let flags = create_flags::EPHEMERAL_SEQUENTIAL;
         let create = Create { opcode: OpCode::Create, path: path.as_str().into(), data: None, acl, flags, ttl_ms: 0 };
         let mut call = async |request: &Request<'_>, limit: Duration| {
             connection.push(1, request);
@@ -142,7 +143,8 @@ async fn check(ensemble: &Ensemble, server: u8, kinds: &[Kind]) {
     let cases: Vec<(u32, Kind)> = (0..PHASES).flat_map(|phase| kinds.iter().map(move |kind| (phase, *kind))).collect();
     let all_hold = &Barrier::new(cases.len() + 1);
     let holder = |(phase, kind)| {
-        let (path, believes_until) = (format!("/{kind:?}-{phase}"), Cell::new(Instant::now()));
+        let path = format!("/{kind:?}-{phase}");
+        let believes_until = Cell::new(Instant::now());
         Holder { ensemble, server, path, believes_until, all_hold }
     };
     let holders: Vec<Holder<'_>> = cases.iter().copied().map(holder).collect();

@@ -103,7 +103,8 @@ fn cases() -> Vec<Case> {
 /// Starts an ensemble in which L leads, and only the servers that the shape names are behind.
 async fn prepare(case: &Case, wan: &Arc<Wan>) -> Ensemble {
     let options = EnsembleOptions { voters: case.shape.servers, ..options_on(wan) };
-    let (ensemble, leader) = (Ensemble::start_with(options), case.id('L'));
+    let ensemble = Ensemble::start_with(options);
+    let leader = case.id('L');
     let client = ensemble.client(&[leader]).request_timeout(WAIT_MAX).build();
     let leads = async || {
         ensemble.wait_until_converged().await;
@@ -130,7 +131,8 @@ async fn strict_writes_resume_and_elections_stop_if_a_server_reaches_a_majority(
     let mut ensemble = prepare(&case, &wan).await;
 
     wan.set_links(|from, to| case.link(from, to));
-    let (began, killed) = (Instant::now(), case.ids_of(case.shape.killed));
+    let began = Instant::now();
+    let killed = case.ids_of(case.shape.killed);
     killed.iter().for_each(|id| ensemble.kill(*id));
     let running: Vec<u8> = ensemble.ids().filter(|id| !killed.contains(id)).collect();
     if case.shape.links.contains('~') {
@@ -141,7 +143,8 @@ async fn strict_writes_resume_and_elections_stop_if_a_server_reaches_a_majority(
     let start_writer =
         |id: &u8| ContinuousWriter::with_pause(ensemble.server(*id).address("grpc"), "/pulse", WRITE_PAUSE);
     let writers: Vec<ContinuousWriter> = running.iter().map(start_writer).collect();
-    let (mut last_term, mut since) = (None, began);
+    let mut last_term = None;
+    let mut since = began;
     let calm_leader = async || {
         tokio::time::sleep(WRITE_PAUSE).await;
         let mut term = None;
@@ -160,13 +163,15 @@ async fn strict_writes_resume_and_elections_stop_if_a_server_reaches_a_majority(
     };
     let leader = wait::until("a leader that reaches a majority, and stays", calm_leader).await;
 
-    let (ended, mut gap) = (Instant::now(), Duration::ZERO);
+    let ended = Instant::now();
+    let mut gap = Duration::ZERO;
     for (id, writer) in running.iter().zip(writers) {
         if case.reached_by(leader).contains(id) {
             gap = gap.max(longest_gap(&writer.stop().await, began, ended));
         }
     }
-    let (Shape { links, killed, behind, .. }, ids) = (case.shape, &case.ids);
+    let Shape { links, killed, behind, .. } = case.shape;
+    let ids = &case.ids;
     report::note(&format!(
         "partition {links}, killed {killed:?}, behind {behind:?}, ids {ids:?}: {leader} leads after {:.1?}, \
          {gap:.1?} without writes",

@@ -56,7 +56,8 @@ async fn restore_is_atomic_despite_server_failures() {
     let pieces = take_backup(&writer).await;
     writer.create("/since", "kept or gone").await.unwrap();
 
-    let (stop, write_count) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
+    let stop = Arc::new(AtomicBool::new(false));
+    let write_count = Arc::new(AtomicU64::new(0));
     let loading =
         tokio::spawn(write_until_stopped(client(&ensemble, &[1, 2, 3]), Arc::clone(&stop), Arc::clone(&write_count)));
 
@@ -64,7 +65,8 @@ async fn restore_is_atomic_despite_server_failures() {
     let (first, rest) = pieces.split_at(pieces.len() / 2);
     let (half_sent_sender, half_sent_receiver) = oneshot::channel();
     let (resume, resumed) = oneshot::channel::<()>();
-    let (first, rest) = (first.to_vec(), rest.to_vec());
+    let first = first.to_vec();
+    let rest = rest.to_vec();
     let pause = stream::once(async move {
         half_sent_sender.send(()).unwrap();
         resumed.await.unwrap();

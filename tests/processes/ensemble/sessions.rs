@@ -62,7 +62,9 @@ async fn many_sessions_at_a_follower_survive_a_paused_leader() {
     let leader = ensemble.leader().await;
     ensemble.wait_until_serving(&[1, 2, 3]).await;
     let follower = ensemble.others(leader)[0];
-    let (shared, mut attached, mut kept_alive) = (client(&ensemble, &[follower]), Vec::new(), JoinSet::new());
+    let shared = client(&ensemble, &[follower]);
+    let mut attached = Vec::new();
+    let mut kept_alive = JoinSet::new();
     for _ in 0..count / 100 {
         let owner = client(&ensemble, &[follower]);
         attached.extend(try_join_all((0..50).map(|_| owner.open_session(timeout))).await.unwrap());
@@ -206,7 +208,8 @@ async fn strict_session_survives_the_removal_of_its_server() {
     let reader = client(&ensemble, &remaining);
     reader.reconfigure().remove(removed.into()).await.unwrap();
     // The client may stay, because a removed server goes on without a vote once its disk has caught up.
-    let (began, mut slowest) = (Instant::now(), Duration::ZERO);
+    let began = Instant::now();
+    let mut slowest = Duration::ZERO;
     while began.elapsed() < 2 * MOVED_AFTER_MAX {
         let sent = Instant::now();
         session.set("/mine", "still").await.unwrap();

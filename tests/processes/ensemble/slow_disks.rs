@@ -24,7 +24,8 @@ const SYNCS: u32 = 8;
 async fn slowest_write(ensemble: &Ensemble, servers: &[u8], sync: Duration) -> Duration {
     let until = Instant::now() + SYNCS * sync;
     let write = async |server: u8| {
-        let (client, mut slowest) = (client(ensemble, &[server]), Duration::ZERO);
+        let client = client(ensemble, &[server]);
+        let mut slowest = Duration::ZERO;
         while Instant::now() < until {
             let began = Instant::now();
             client.set(format!("/pulse-{server}"), "").upsert().await.unwrap();
@@ -98,7 +99,8 @@ async fn strict_leader_with_the_only_slow_disk_hands_over_once() {
         let others = ensemble.others(leader);
         let epoch = ensemble.fetch_status(leader).await.header.epoch;
         ensemble.server(leader).faults().slow_down(sync, Duration::ZERO);
-        let (writer, began) = (client(&ensemble, &others), Instant::now());
+        let writer = client(&ensemble, &others);
+        let began = Instant::now();
         let mut slowest = Duration::ZERO;
         let successor = async || {
             let sent = Instant::now();

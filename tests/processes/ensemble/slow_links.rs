@@ -104,7 +104,8 @@ async fn strict_large_writes_and_catching_up_take_the_time_of_the_link_and_no_el
     let at_first = elections(&ensemble, &[leader, steady, lagging]).await;
     let [at_leader, at_follower] = [leader, steady].map(|id| ensemble.client(&[id]).request_timeout(WAIT_MAX).build());
     for (step, client, hops) in [("1 MB at the leader", &at_leader, 1), ("through a follower", &at_follower, 2)] {
-        let (data, began) = (noise(hops as usize), Instant::now());
+        let data = noise(hops as usize);
+        let began = Instant::now();
         client.set("/0", data).upsert().await.unwrap_or_else(|error| panic!("{step}: {error}"));
         record(step, began, cell.time_for(WRITE_BYTES) * hops);
         ensemble.wait_until_converged().await;
@@ -138,7 +139,8 @@ async fn strict_large_writes_and_catching_up_take_the_time_of_the_link_and_no_el
         assert!(read.data.unwrap() == noise(1), "{step}: the data differs");
     }
     let Link { round_trip, kbit_per_second, loss, .. } = cell.link;
-    let (tls, loss) = (if cell.has_tls { ", TLS" } else { "" }, if loss > 0.0 { ", lossy" } else { "" });
+    let tls = if cell.has_tls { ", TLS" } else { "" };
+    let loss = if loss > 0.0 { ", lossy" } else { "" };
     let times = times.join(", ");
     report::note(&format!("slow links, {round_trip:?}, {kbit_per_second} kbit/s{tls}{loss}, {writes} MB: {times}"));
 }
@@ -173,7 +175,8 @@ async fn strict_killed_leader_is_replaced_while_dns_is_slow_or_gone() {
 #[tokio::test]
 async fn strict_repeated_standstills_soon_cause_no_more_elections() {
     let Some(()) = enter_own_network(vec![()], 1) else { return };
-    let (standstill, count) = (Duration::from_millis(600), if report::scale() > 1 { 20 } else { 4 });
+    let standstill = Duration::from_millis(600);
+    let count = if report::scale() > 1 { 20 } else { 4 };
     let wan = Arc::new(Wan::new(3, Link::LAN));
     let ensemble = Ensemble::start_with(options_on(&wan));
     let clients = [1, 2, 3].map(|id| ensemble.client(&[id]).request_timeout(WAIT_MAX).build());
@@ -183,7 +186,8 @@ async fn strict_repeated_standstills_soon_cause_no_more_elections() {
         }
         ensemble.fetch_status(ensemble.leader().await).await.header.epoch
     };
-    let (mut epoch, mut with_election) = (write_everywhere().await, Vec::new());
+    let mut epoch = write_everywhere().await;
+    let mut with_election = Vec::new();
     for number in 1..=count {
         wan.stand_still(standstill);
         let before = std::mem::replace(&mut epoch, write_everywhere().await);
@@ -203,7 +207,8 @@ async fn strict_leader_with_a_low_bandwidth_link_gives_way() {
     let others = ensemble.others(leader);
     let thin = Link { kbit_per_second: 128, queue, ..Link::LAN };
     wan.set_links(|from, _| Some(if from == leader { thin } else { Link::LAN }));
-    let (client, began) = (ensemble.client(&others).request_timeout(WAIT_MAX).build(), Instant::now());
+    let client = ensemble.client(&others).request_timeout(WAIT_MAX).build();
+    let began = Instant::now();
     client.create("/large", noise(0)[..500_000].to_vec()).await.unwrap();
     strict::at_most("500 kB while the leader can send 256 kbit/s", began.elapsed(), Duration::from_secs(15));
     assert_ne!(ensemble.leader_among(&others).await, leader);

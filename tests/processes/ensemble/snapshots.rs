@@ -61,7 +61,8 @@ async fn damaged_or_missing_snapshot_is_replaced_for_followers_and_backups() {
     std::fs::remove_file(newest(&ensemble)).unwrap();
     copy_to(follower, leader, 2, &mut ensemble).await;
 
-    let (server, dir) = (ensemble.server(leader), tempfile::tempdir().unwrap());
+    let server = ensemble.server(leader);
+    let dir = tempfile::tempdir().unwrap();
     let run = |arguments: &[&str]| {
         let mut command = quorate_command();
         command.current_dir(&dir).args(["--server", server.address("grpc")]).args(arguments).output().unwrap()

@@ -145,7 +145,8 @@ impl Storm {
 
     /// Runs with at most `faults_max` faults at the same time.
     async fn run_random_faults(self, faults_max: usize) {
-        let (duration, runtime) = (storm_duration(), Handle::current());
+        let duration = storm_duration();
+        let runtime = Handle::current();
         let injecting = async move |ensemble: Ensemble, random: Random| {
             let nemesis = Nemesis::new(ensemble, random, faults_max);
             tokio::task::spawn_blocking(move || nemesis.run(duration, &runtime)).await.unwrap()

@@ -92,7 +92,8 @@ impl CertificateAuthority {
     #[must_use]
     pub fn issue_with(&self, host: &str, change: impl FnOnce(&mut CertificateParams)) -> CertificateFiles {
         let files = self.files(host);
-        let (mut params, key) = (params_for(host), KeyPair::generate().expect("the system gives random numbers"));
+        let mut params = params_for(host);
+        let key = KeyPair::generate().expect("the system gives random numbers");
         change(&mut params);
         write(&params.signed_by(&key, &self.issuer).expect("the authority's key can sign"), &key, &files);
         files
@@ -106,7 +107,8 @@ impl CertificateAuthority {
     #[must_use]
     pub fn self_signed(&self, name: &str, host: &str) -> CertificateFiles {
         let files = self.files(name);
-        let (mut params, key) = (params_for(host), KeyPair::generate().expect("the system gives random numbers"));
+        let mut params = params_for(host);
+        let key = KeyPair::generate().expect("the system gives random numbers");
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.subject_alt_names.clear();
         write(&params.self_signed(&key).expect("the key can sign"), &key, &files);

@@ -196,7 +196,8 @@ impl Collector {
             body.flow_control().release_capacity(chunk.len())?;
             message.extend_from_slice(&chunk);
         }
-        let (is_compressed, mut message) = (message[0] == 1, message.split_off(PREFIX_BYTES));
+        let is_compressed = message[0] == 1;
+        let mut message = message.split_off(PREFIX_BYTES);
         if is_compressed {
             let compressed = std::mem::take(&mut message);
             flate2::read::GzDecoder::new(&compressed[..]).read_to_end(&mut message).expect("the encoding is gzip");

@@ -69,12 +69,15 @@ impl SharedTally {
 
 impl Crowd {
     pub fn add_streams(&mut self, count: usize, streams: EventStreams) {
-        let (streams, mut shared) = (Arc::new(streams), Arc::default());
+        let streams = Arc::new(streams);
+        let mut shared = Arc::default();
         for number in 0..count {
             if number % streams.sharing.unwrap_or(1) == 0 {
                 shared = Arc::default();
             }
-            let (streams, shared, tally) = (Arc::clone(&streams), Arc::clone(&shared), self.tally.clone());
+            let streams = Arc::clone(&streams);
+            let shared = Arc::clone(&shared);
+            let tally = self.tally.clone();
             let mut browser = Browser { streams, shared, tally, id: None, has_started: false, retry_ms: 1_000 };
             self.tasks.spawn(async move {
                 loop {
@@ -89,7 +92,8 @@ impl Crowd {
     /// Each watch has a gRPC stream of its own.
     pub fn add_watches(&mut self, count: usize, watch: &WatchBuilder) {
         for _ in 0..count {
-            let (mut watch, tally) = (watch.clone().restart_when_compacted().start(), self.tally.clone());
+            let mut watch = watch.clone().restart_when_compacted().start();
+            let tally = self.tally.clone();
             self.tasks.spawn(async move {
                 while let Some(event) = watch.next().await {
                     match event.expect("the watch goes on") {
@@ -141,7 +145,8 @@ struct Browser {
 
 impl Browser {
     async fn read_stream(&mut self) -> Result<(), Failure> {
-        let (mut body, mut line) = (Box::pin(self.open()).await?.into_body(), Vec::new());
+        let mut body = Box::pin(self.open()).await?.into_body();
+        let mut line = Vec::new();
         while let Some(frame) = body.frame().await {
             let data = frame?.into_data().unwrap_or_default();
             for piece in std::str::from_utf8(&data)?.split_inclusive('\n') {

@@ -353,8 +353,11 @@ impl Ensemble {
             format!("{other}={}:{role}", self.peer_address(other))
         };
         let members: Vec<String> = self.network.servers().filter(is_listed).map(member).collect();
-        let (server_id, members, grpc) = (id.to_string(), members.join(","), self.grpc_addresses[&id].to_string());
-        let (http, peer) = (format!("{}:{HTTP_PORT}", Wan::address(id)), self.network.listen_address(id).to_string());
+        let server_id = id.to_string();
+        let members = members.join(",");
+        let grpc = self.grpc_addresses[&id].to_string();
+        let http = format!("{}:{HTTP_PORT}", Wan::address(id));
+        let peer = self.network.listen_address(id).to_string();
         let mut arguments = vec!["--server-id", &server_id, "--member", &members, "--grpc", &grpc];
         match self.options.wan {
             Some(_) => arguments.extend(["--http", &http, "--insecure"]),

@@ -37,7 +37,8 @@ fn find(pid: u32, text: &str) -> (File, Vec<u64>) {
     let maps = fs::read_to_string(format!("/proc/{pid}/maps")).expect("the process exists");
     let pattern = Regex::new(&regex::escape(text)).expect("the text is escaped");
     // Chunks overlap, so that each copy is in one of them as a whole.
-    let (mut chunk, mut addresses) = (vec![0; CHUNK_BYTES + text.len() - 1], Vec::new());
+    let mut chunk = vec![0; CHUNK_BYTES + text.len() - 1];
+    let mut addresses = Vec::new();
     for (start, end) in maps.lines().filter_map(|line| line.split_once(" rw-p ")?.0.split_once('-')) {
         let [start, end] = [start, end].map(|hex| u64::from_str_radix(hex, 16).expect("an address"));
         for offset in (start..end).step_by(CHUNK_BYTES) {

@@ -22,7 +22,8 @@ const DISCARD_TIMEOUT: Duration = Duration::from_secs(2);
 pub async fn fill_and_replace(server: &Server) -> usize {
     let value = bytes::Bytes::from(vec![b'x'; VALUE_BYTES]);
     let counts = join_all((0..CLIENTS).map(async |client| {
-        let (rest, path) = (RestClient::new(server.address("http")), |number| format!("/v1/znodes/{client}-{number}"));
+        let rest = RestClient::new(server.address("http"));
+        let path = |number| format!("/v1/znodes/{client}-{number}");
         let was_slow = Cell::new(false);
         let send = async |method: Method, number, bytes| loop {
             let sent = Instant::now();

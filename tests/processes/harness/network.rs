@@ -82,7 +82,8 @@ impl Network {
             links: links.collect(),
             addresses: servers.iter().map(|server| (*server, free_address())).collect(),
         });
-        let (mut proxies, mut listeners) = (BTreeMap::new(), Vec::new());
+        let mut proxies = BTreeMap::new();
+        let mut listeners = Vec::new();
         for server in servers {
             let listener = TcpListener::bind("127.0.0.1:0").expect("the system has a port");
             listener.set_nonblocking(true).expect("a listener can be non-blocking");
@@ -203,7 +204,8 @@ async fn proxy_connection(mut caller: TcpStream, to: u8, shared: Arc<Shared>) {
     if configured.is_err() || callee.write_all(&hello).await.is_err() {
         return;
     }
-    let (resets_before, mut resetting) = (to_callee.borrow().resets, to_callee.clone());
+    let resets_before = to_callee.borrow().resets;
+    let mut resetting = to_callee.clone();
     let is_reset = {
         let (caller_reads, caller_writes) = caller.split();
         let (callee_reads, callee_writes) = callee.split();

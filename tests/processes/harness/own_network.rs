@@ -21,7 +21,8 @@ pub fn enter_own_network<C: Debug + Sync>(mut cases: Vec<C>, parallel: usize) ->
         return Some(cases.swap_remove(index.parse().expect("the index of a case")));
     }
     let test = test_name();
-    let (waiting, failed) = (Mutex::new(cases.iter().enumerate()), Mutex::new(Vec::new()));
+    let waiting = Mutex::new(cases.iter().enumerate());
+    let failed = Mutex::new(Vec::new());
     let next = || waiting.lock().expect("no holder panics").next();
     let run_cases = || {
         while let Some((index, case)) = next() {

@@ -64,7 +64,8 @@ impl RestClient {
             request = request.header(*name, *value);
         }
         let response = wait::on(target, request.send()).await?;
-        let (status, headers) = (response.status(), response.headers().clone());
+        let status = response.status();
+        let headers = response.headers().clone();
         let body = wait::on(target, response.bytes()).await?;
         if !status.is_success() || target == "/metrics" {
             assert_eq!(find_secret(&body), None, "the response to {target} has a secret");

@@ -80,7 +80,8 @@ impl Wan {
     }
 
     fn connect(&self, host: u8) {
-        let (address, holder) = (Wan::address(host), self.holders[&host].id());
+        let address = Wan::address(host);
+        let holder = self.holders[&host].id();
         // With one segment at a time, the router gets packets of the size that a real network carries.
         run_ip(
             &[],

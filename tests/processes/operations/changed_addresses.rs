@@ -82,7 +82,8 @@ fn member_spec(id: usize, addresses: &Addresses) -> MemberSpec {
 
 /// Creates znodes until `stop` is set. Returns the names of those whose creation was acknowledged.
 async fn write(client: Client, stop: Arc<AtomicBool>) -> BTreeSet<String> {
-    let (mut acknowledged, mut count) = (BTreeSet::new(), 0);
+    let mut acknowledged = BTreeSet::new();
+    let mut count = 0;
     while !stop.load(Ordering::Relaxed) {
         let name = format!("{count}");
         count += 1;

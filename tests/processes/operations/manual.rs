@@ -88,7 +88,8 @@ impl Reader {
         if command.starts_with("export ") || command.starts_with(". ") {
             self.setup += &format!("{command}\n");
         } else if is_one_of(&KEEP_RUNNING) {
-            let (terminal, expected) = (self.open(&command), pattern(printed));
+            let terminal = self.open(&command);
+            let expected = pattern(printed);
             wait::until_blocking(&command, || expected.is_match(&terminal.text()));
             self.learn_values(printed, &terminal.text());
             self.running.push(terminal);

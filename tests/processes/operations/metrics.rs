@@ -60,7 +60,8 @@ async fn metrics_with_tenant() -> Metrics {
     let client =
         Client::builder().addresses([server.address("grpc")]).request_timeout(WAIT_MAX).token(token.as_str()).build();
     client.create_tenant("shop").await.unwrap();
-    let (rest, authorization) = (server.rest(), format!("Bearer {token}"));
+    let rest = server.rest();
+    let authorization = format!("Bearer {token}");
     wait::until("metrics of the tenant", async || {
         let metrics = exposed_metrics(&rest, &[("authorization", &authorization)]).await;
         metrics.contains_key("quorate_tenant_znodes").then_some(metrics)
@@ -84,7 +85,8 @@ async fn dashboard_and_alerts_use_existing_metrics() {
     let gateway = Gateway::start(&[ensemble.server(1).address("grpc")], &[]);
     let rest = gateway.rest();
     assert!(rest.get("/v1/znodes/counted").await.unwrap().status.is_success());
-    let (gateway_metrics, tenant_metrics) = (exposed_metrics(&rest, &[]).await, metrics_with_tenant().await);
+    let gateway_metrics = exposed_metrics(&rest, &[]).await;
+    let tenant_metrics = metrics_with_tenant().await;
     for id in ensemble.ids() {
         let server_metrics = exposed_metrics(&ensemble.server(id).rest(), &[]).await;
         for (name, labels) in used.iter().flatten().filter(|(name, _)| name != CERTIFICATE_EXPIRY) {

@@ -129,7 +129,8 @@ async fn ensemble_grows_and_shrinks_without_failed_writes() {
     let before = ensemble.wait_for_members(0, &[4, 5], |member| !member.synchronizing && !member.amnesiac).await;
     assert_eq!((before.version, before.quorum), (0, 2));
     let admin = ensemble.client(1);
-    let (four, five) = (ensemble.spec(4, Membership::Participant), ensemble.spec(5, Membership::Participant));
+    let four = ensemble.spec(4, Membership::Participant);
+    let five = ensemble.spec(5, Membership::Participant);
     let grow = || admin.reconfigure().add(four.clone()).add(five.clone()).version(0);
     let grown = grow().await.unwrap();
     assert_eq!(grown.members.iter().map(|member| member.server_id).collect::<Vec<_>>(), [1, 2, 3, 4, 5]);

@@ -240,7 +240,8 @@ async fn released_ensembles_that_have_taken_over_zookeeper_go_on() {
 }
 
 async fn check_takeover(release: &str, phase: &str) {
-    let (home, mut recorded) = (unpack(release, phase), read_recorded(release, phase));
+    let home = unpack(release, phase);
+    let mut recorded = read_recorded(release, phase);
     let dir = home.path().join("data");
     assert_eq!(recorded.state["digest"], replay_digest(&dir.join("server-1")), "{phase}");
     let mut arguments = vec!["--cluster-name".to_owned(), "released".to_owned()];
@@ -279,7 +280,8 @@ async fn released_tenants_and_tokens_stay_as_they_are() {
 }
 
 async fn check_tenants(release: &str) {
-    let (home, recorded) = (unpack(release, "tenants"), read_recorded(release, "tenants"));
+    let home = unpack(release, "tenants");
+    let recorded = read_recorded(release, "tenants");
     let access = recorded.access.as_ref().unwrap();
     assert_eq!(recorded.state["digest"], replay_digest(&home.path().join("data")));
     // The clock of the server shows the time of the recording, so that the tokens are valid.
@@ -346,13 +348,15 @@ async fn released_subtrees_stay_protected_and_their_locks_held() {
 
 /// Where a release marks the directory of a lock, the directory has a value. Without the mark, no new holder gets it.
 async fn check_protected(release: &str) {
-    let (home, recorded) = (unpack(release, "protected"), read_recorded(release, "protected"));
+    let home = unpack(release, "protected");
+    let recorded = read_recorded(release, "protected");
     let server = serve(&home);
     let rest = server.rest();
     assert_same_state(&rest, &recorded, release).await;
     for top in ["/before", "/after"] {
         assert_protected(&server, top);
-        let (lock, held) = (format!("/v1/locks{top}/lock"), &recorded.locks[top]);
+        let lock = format!("/v1/locks{top}/lock");
+        let held = &recorded.locks[top];
         assert_eq!(get(&rest, &lock).await["holders"][0]["token"], held["token"]);
         let hold = [("Quorate-Hold", held["hold"].as_str().unwrap())];
         for (method, headers, status) in [
@@ -429,9 +433,11 @@ fn released_backup_keeps_its_label_and_its_protection() {
 
 fn check_labelled_backup(release: &str) {
     // With this data, the server has the cluster id of the backup, so only the label decides.
-    let (home, backup) = (unpack(release, "protected"), recorded_file(release, "protected.qsnap"));
+    let home = unpack(release, "protected");
+    let backup = recorded_file(release, "protected.qsnap");
     for (label, is_accepted) in [("other", false), ("released", true)] {
-        let (data_dir, arguments) = (Some(home.path().join("data")), vec![format!("--backup-label={label}")]);
+        let data_dir = Some(home.path().join("data"));
+        let arguments = vec![format!("--backup-label={label}")];
         let server = Server::start_with(ServerOptions { data_dir, arguments, ..ServerOptions::default() });
         let restore = ["--server", server.address("grpc"), "restore", "--yes"];
         let output = quorate_command().args(restore).arg(&backup).output().unwrap();

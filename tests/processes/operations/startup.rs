@@ -145,7 +145,8 @@ async fn standalone_server_becomes_member_of_an_ensemble() {
     drop(standalone);
 
     // The new servers start first, and must not found an empty ensemble.
-    let (first, third) = (configuration.start_member(1, "new-1", &[]), configuration.start_member(3, "new-3", &[]));
+    let first = configuration.start_member(1, "new-1", &[]);
+    let third = configuration.start_member(3, "new-3", &[]);
     let lacks_only_second =
         |status: u16, body: &str| status == 503 && body.contains("server 2 (") && !body.contains("server 3");
     wait_for_response(&first.rest(), "/readyz", lacks_only_second).await;
@@ -193,7 +194,8 @@ async fn server_id_can_change_until_the_first_write() {
     let mut wrong = configuration.start_member(3, "data", &[]);
     wrong.stop();
     let right = configuration.start_member(1, "data", &[]);
-    let (second, third) = (configuration.start_member(2, "second", &[]), configuration.start_member(3, "third", &[]));
+    let second = configuration.start_member(2, "second", &[]);
+    let third = configuration.start_member(3, "third", &[]);
     wait_for_response(&right.rest(), "/readyz", |status, _| status == 200).await;
     put(&right, "/a", "1").await;
     [right, second, third].iter_mut().for_each(Server::stop);
@@ -204,7 +206,8 @@ async fn server_id_can_change_until_the_first_write() {
 #[tokio::test]
 async fn missing_founder_is_reported_and_initialize_starts_without_it() {
     let configuration = Configuration::new();
-    let (mut first, mut second) = (configuration.start_member(1, "1", &[]), configuration.start_member(2, "2", &[]));
+    let mut first = configuration.start_member(1, "1", &[]);
+    let mut second = configuration.start_member(2, "2", &[]);
     let missing = format!("server 3 ({})", configuration.addresses[2]);
     let is_named = |status: u16, body: &str| status == 503 && body.contains(&missing) && !body.contains("server 2");
     let reason = wait_for_response(&first.rest(), "/readyz", is_named).await;
@@ -222,8 +225,8 @@ async fn missing_founder_is_reported_and_initialize_starts_without_it() {
 
     first.stop();
     second.stop();
-    let (first, _second) =
-        (configuration.start_member(1, "1", &["--initialize"]), configuration.start_member(2, "2", &["--initialize"]));
+    let first = configuration.start_member(1, "1", &["--initialize"]);
+    let _second = configuration.start_member(2, "2", &["--initialize"]);
     wait_for_response(&first.rest(), "/readyz", |status, _| status == 200).await;
     put(&first, "/a", "1").await;
     let third = configuration.start_member(3, "3", &[]);
@@ -232,7 +235,8 @@ async fn missing_founder_is_reported_and_initialize_starts_without_it() {
 
 #[test]
 fn unavailable_addresses_are_retried() {
-    let (address, home) = (free_address().to_string(), tempfile::tempdir().unwrap());
+    let address = free_address().to_string();
+    let home = tempfile::tempdir().unwrap();
     let in_use = TcpListener::bind(&address).unwrap();
     let mut command = quorate_command();
     command.args(["serve", "--http", "127.0.0.1:0", "--grpc", "127.0.0.1:0", "--zookeeper", &address]);

@@ -111,8 +111,8 @@ async fn missing_znode_is_no_error_of_the_server() {
 #[tokio::test]
 async fn standard_variables_choose_the_collector_its_tls_and_compression() {
     let authority = CertificateAuthority::new();
-    let (collector, general) =
-        (Collector::start_with_tls(&authority.issue("127.0.0.1")).await, Collector::start().await);
+    let collector = Collector::start_with_tls(&authority.issue("127.0.0.1")).await;
+    let general = Collector::start().await;
     for (count, has_general) in [(1, false), (2, true)] {
         let variables = [
             ("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", collector.endpoint()),

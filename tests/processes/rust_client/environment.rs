@@ -8,8 +8,10 @@ use crate::security::auth_files::AuthFiles;
 
 #[test]
 fn variables_choose_server_certificates_and_caller() {
-    let (files, authority) = (AuthFiles::create(), CertificateAuthority::new());
-    let (issued, token_file) = (authority.issue("quorate.test"), files.dir().join("token"));
+    let files = AuthFiles::create();
+    let authority = CertificateAuthority::new();
+    let issued = authority.issue("quorate.test");
+    let token_file = files.dir().join("token");
     let [ca, cert, key, token_file] =
         [authority.ca(), issued.cert, issued.key, token_file].map(|it| it.display().to_string());
     let tls = ["--tls-cert", &cert, "--tls-key", &key, "--tls-client-ca", &ca].map(str::to_owned);

@@ -114,7 +114,8 @@ fn queue_example_retries_the_job_of_a_failed_worker() {
 #[test]
 fn registry_example_finds_services() {
     let both = |second| format!("instances: host-7 at 10.0.0.7:80, host-8 at {second}\n");
-    let (before, after) = (both("10.0.0.8:80"), both("10.0.1.8:80"));
+    let before = both("10.0.0.8:80");
+    let after = both("10.0.1.8:80");
     let expected = format!("services: mail, search\n{before}{after}instances: host-8 at 10.0.1.8:80\n");
     check_output("registry", &expected);
 }

@@ -92,7 +92,8 @@ fn ca_is_replaced_as_printed() {
 
 #[test]
 fn unsupported_curve_is_answered_with_the_supported_ones() {
-    let (files, server) = (Files::create(), Server::start());
+    let files = Files::create();
+    let server = Server::start();
     files.replace_client_key("ecparam -genkey -name secp521r1");
     let serve = "serve --http 127.0.0.1:0 --grpc 127.0.0.1:0 --zookeeper none --tls-cert me.pem --tls-key me.key";
     for output in [files.quorate(serve), files.write(server.address("grpc"), "ca.pem", "me.pem")] {
@@ -104,7 +105,8 @@ fn unsupported_curve_is_answered_with_the_supported_ones() {
 /// The command line connects with the Rust library.
 #[tokio::test]
 async fn keys_in_pkcs1_and_sec1_pass_a_terminator_with_tls_1_2() {
-    let (files, server) = (Files::create(), Server::start());
+    let files = Files::create();
+    let server = Server::start();
     let certificate = |name| CertificateDer::from_pem_file(files.0.path().join(name)).unwrap();
     let key = PrivateKeyDer::from_pem_file(files.0.path().join("server.key")).unwrap();
     let mut roots = RootCertStore::empty();
@@ -117,8 +119,10 @@ async fn keys_in_pkcs1_and_sec1_pass_a_terminator_with_tls_1_2() {
         .with_single_cert(vec![certificate("server.pem")], key)
         .unwrap();
     config.alpn_protocols = vec![b"h2".to_vec()];
-    let (acceptor, listener) = (TlsAcceptor::from(Arc::new(config)), TcpListener::bind("127.0.0.1:0").await.unwrap());
-    let (address, target) = (listener.local_addr().unwrap().to_string(), server.address("grpc").to_owned());
+    let acceptor = TlsAcceptor::from(Arc::new(config));
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let target = server.address("grpc").to_owned();
     tokio::spawn(async move {
         loop {
             let mut accepted = acceptor.accept(listener.accept().await.unwrap().0).await.unwrap();

@@ -65,7 +65,8 @@ fn client(server: &Server, tls: Tls) -> Client {
 async fn all_apis_accept_tls_from_clients_that_trust_the_ca() {
     let authority = CertificateAuthority::new();
     let server = start_server(&authority.issue(HOST), &[]);
-    let (ca, url) = (authority.ca(), format!("https://{}/v1/znodes/greeting", server.address("http")));
+    let ca = authority.ca();
+    let url = format!("https://{}/v1/znodes/greeting", server.address("http"));
     for version in ["--http2", "--http1.1"] {
         let sent = run_curl(&["--cacert", path_text(&ca), version, "-X", "PUT", "-d", "hello", &url]);
         assert_eq!(sent.code, 0, "{version}: {sent:?}");
@@ -88,7 +89,8 @@ async fn all_apis_accept_tls_from_clients_that_trust_the_ca() {
 
 #[tokio::test]
 async fn strict_connection_errors_have_the_cause_and_the_remedy() {
-    let (authority, other) = (CertificateAuthority::new(), CertificateAuthority::new());
+    let authority = CertificateAuthority::new();
+    let other = CertificateAuthority::new();
     let server = start_server(&authority.issue("quorate.example"), &[]);
     let server_without_tls = Server::start();
     let check = |arguments: &[&str], part: &str| {
@@ -98,8 +100,11 @@ async fn strict_connection_errors_have_the_cause_and_the_remedy() {
         assert!(!output.stderr.contains("is a server running"), "{output:?}");
         strict::at_most(part, began.elapsed(), Duration::from_secs(5));
     };
-    let (url, ca, other_ca) = (grpc_url(&server), authority.ca(), other.ca());
-    let (ca, other_ca) = (path_text(&ca), path_text(&other_ca));
+    let url = grpc_url(&server);
+    let ca = authority.ca();
+    let other_ca = other.ca();
+    let ca = path_text(&ca);
+    let other_ca = path_text(&other_ca);
     check(&["--server", &url, "--ca", other_ca], "an authority that is not trusted");
     check(&["--server", &url, "--ca", ca], "not for 127.0.0.1, but for quorate.example");
     check(&["--server", &url, "--ca", "/nonexistent.pem"], "/nonexistent.pem");
@@ -127,12 +132,15 @@ async fn strict_connection_errors_have_the_cause_and_the_remedy() {
 
 #[tokio::test]
 async fn server_with_a_client_ca_refuses_clients_without_a_certificate() {
-    let (authority, client_authority) = (CertificateAuthority::new(), CertificateAuthority::new());
-    let (files, client_files) = (authority.issue(HOST), client_authority.issue("alice"));
+    let authority = CertificateAuthority::new();
+    let client_authority = CertificateAuthority::new();
+    let files = authority.issue(HOST);
+    let client_files = client_authority.issue("alice");
     let client_ca = client_authority.ca();
     // With client certificates required, the server may listen on all addresses.
     let server = start_server(&files, &["--tls-client-ca", path_text(&client_ca), "--http", "0.0.0.0:0"]);
-    let (ca, address) = (authority.ca(), grpc_url(&server));
+    let ca = authority.ca();
+    let address = grpc_url(&server);
     let anonymous = ["--server", address.as_str(), "--ca", path_text(&ca)];
     let authenticated =
         [&anonymous[..], &["--cert", path_text(&client_files.cert), "--key", path_text(&client_files.key)]].concat();
@@ -191,13 +199,15 @@ async fn server_with_a_client_ca_refuses_clients_without_a_certificate() {
 /// ZooKeeper's servers accept all these certificates.
 #[tokio::test]
 async fn client_certificates_of_zookeeper_work() {
-    let (authority, stranger) = (CertificateAuthority::new(), CertificateAuthority::new());
+    let authority = CertificateAuthority::new();
+    let stranger = CertificateAuthority::new();
     let own = authority.self_signed("own", "own");
     let any_purpose =
         authority.issue_with("any", |certificate| certificate.extended_key_usages = vec![ExtendedKeyUsagePurpose::Any]);
     let without_subject =
         authority.issue_with("nameless", |certificate| certificate.distinguished_name = DistinguishedName::new());
-    let (trusted, auth_file) = (authority.dir().join("trusted.pem"), authority.dir().join("auth.toml"));
+    let trusted = authority.dir().join("trusted.pem");
+    let auth_file = authority.dir().join("auth.toml");
     fs::write(&trusted, format!("{}{}", authority.pem(), fs::read_to_string(&own.cert).unwrap())).unwrap();
     // Callers without a token have to prove who they are.
     fs::write(&auth_file, "").unwrap();
@@ -205,7 +215,8 @@ async fn client_certificates_of_zookeeper_work() {
     let mut arguments = vec!["--tls-client-ca", path_text(&trusted), "--auth", path_text(&auth_file)];
     arguments.extend(["--zookeeper-tls", "127.0.0.1:0"]);
     let server = start_server(&files, &arguments);
-    let (ca, address) = (authority.ca(), grpc_url(&server));
+    let ca = authority.ca();
+    let address = grpc_url(&server);
     for (certificate, identity) in [
         (&own, "x509: CN=own,O=Example\\, Inc.\n"),
         (&any_purpose, "x509: CN=any,O=Example\\, Inc.\n"),
@@ -299,8 +310,10 @@ async fn tls_is_turned_on_between_running_servers() {
 
 #[test]
 fn server_with_invalid_certificates_does_not_start() {
-    let (authority, data) = (CertificateAuthority::new(), tempfile::tempdir().unwrap());
-    let (files, other) = (authority.issue(HOST), authority.issue("other"));
+    let authority = CertificateAuthority::new();
+    let data = tempfile::tempdir().unwrap();
+    let files = authority.issue(HOST);
+    let other = authority.issue("other");
     for (cert, key, part) in [
         ("/nonexistent.pem", path_text(&files.key), "/nonexistent.pem"),
         (path_text(&files.cert), path_text(&other.key), "does not match the certificate"),
@@ -330,9 +343,11 @@ struct Load {
 
 impl Load {
     fn start(server: &Server, trusted: &str) -> Load {
-        let (stop, completed) = (Arc::new(AtomicBool::new(false)), [(); 3].map(|()| Arc::new(AtomicU64::new(0))));
+        let stop = Arc::new(AtomicBool::new(false));
+        let completed = [(); 3].map(|()| Arc::new(AtomicU64::new(0)));
         let tls = Tls::new().ca_file(trusted);
-        let (persistent, address) = (client(server, tls.clone()), grpc_url(server));
+        let persistent = client(server, tls.clone());
+        let address = grpc_url(server);
         let url = format!("https://{}/v1/znodes/busy", server.address("http"));
         let trusted = trusted.to_owned();
         let [writes, connects, requests] = completed.clone();
@@ -390,7 +405,8 @@ async fn wait_for_log(server: &Server, text: &str, times: usize) {
 
 #[tokio::test]
 async fn certificates_are_replaced_under_load_without_failed_requests() {
-    let (before, after) = (CertificateAuthority::new(), CertificateAuthority::new());
+    let before = CertificateAuthority::new();
+    let after = CertificateAuthority::new();
     let files = before.issue(HOST);
     let server = start_server(&files, &[]);
     let trusted = before.dir().join("both.pem");
@@ -428,8 +444,10 @@ async fn certificates_are_replaced_under_load_without_failed_requests() {
 #[test]
 fn location_is_absolute_unless_the_request_shows_a_proxy() {
     let authority = CertificateAuthority::new();
-    let (plain, encrypted) = (Server::start(), start_server(&authority.issue(HOST), &[]));
-    let (http, https) = (format!("http://{}", plain.address("http")), format!("https://{}", encrypted.address("http")));
+    let plain = Server::start();
+    let encrypted = start_server(&authority.issue(HOST), &[]);
+    let http = format!("http://{}", plain.address("http"));
+    let https = format!("https://{}", encrypted.address("http"));
     let ca = authority.ca();
     let check = |base: &str, options: &[&str], prefix: &str| {
         let url = format!("{base}/v1/znodes/item-?mode=sequential");

@@ -91,9 +91,11 @@ fn check_state(tree: &mut Tree, recorded: &RecordedState) {
     // The cversion in a stat is twice the number of children ever created, minus the number of existing children.
     // The added znode counts only as an existing child.
     for znode in &recorded.znodes {
-        let (path, mut stat) = (&znode.path, expected_stat(znode));
+        let path = &znode.path;
+        let mut stat = expected_stat(znode);
         if path == "/zookeeper" {
-            (stat.num_children, stat.cversion) = (stat.num_children + added, stat.cversion - added as i32);
+            stat.num_children += added;
+            stat.cversion -= added as i32;
         }
         assert_eq!(tree.stat(path), Some(stat), "{path}");
         assert_eq!(
@@ -175,7 +177,8 @@ async fn server_continues_from_imported_data() {
     let is_unchanged = |znode: &&RecordedZnode| znode.path != "/ttl" && znode.path != "/";
     for znode in recorded.znodes.iter().filter(is_open).filter(is_unchanged) {
         let found = client.get(&znode.path).await.unwrap();
-        let (stat, found_stat) = (expected_stat(znode), found.stat);
+        let stat = expected_stat(znode);
+        let found_stat = found.stat;
         assert_eq!(found.data.map(Vec::from), expected_data(znode), "{}", znode.path);
         assert_eq!((found_stat.czxid, found_stat.mzxid, found_stat.pzxid), (stat.czxid.0, stat.mzxid.0, stat.pzxid.0));
         assert_eq!((found_stat.ctime_ms, found_stat.mtime_ms), (stat.ctime_ms, stat.mtime_ms));

@@ -98,7 +98,8 @@ impl Drop for ZkServer {
 
 #[test]
 fn port_in_use_is_replaced_with_a_warning() {
-    let (taken, [[port, ..]]) = (std::net::TcpListener::bind("127.0.0.1:0").unwrap(), free_server_ports::<1>());
+    let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let [[port, ..]] = free_server_ports::<1>();
     let taken_address = taken.local_addr().unwrap();
     let server = ZkServer::new(&format!("clientPort={port}\nclientPortAddress=127.0.0.1"));
     server.configure("admin.serverPort", &format!("admin.serverPort={}", taken_address.port()));
@@ -309,7 +310,8 @@ impl ZooEnsemble {
 
     /// Starts the first `founders` of `COUNT` servers.
     fn start_first<const COUNT: usize>(founders: usize) -> ZooEnsemble {
-        let (home, ports) = (tempfile::tempdir().unwrap(), free_server_ports::<COUNT>().to_vec());
+        let home = tempfile::tempdir().unwrap();
+        let ports = free_server_ports::<COUNT>().to_vec();
         let mut ensemble = ZooEnsemble { home, ports, servers: (0..COUNT).map(|_| None).collect() };
         for index in 0..COUNT {
             let data = ensemble.dir(index).join("data");
@@ -334,7 +336,8 @@ impl ZooEnsemble {
             format!("server.{}=localhost:{quorum}:{election}:participant", index + 1)
         };
         let list = listed.map(line).collect::<Vec<_>>().join("\n");
-        let (dir, port) = (self.dir(index), self.ports[index][0]);
+        let dir = self.dir(index);
+        let port = self.ports[index][0];
         let text = format!(
             "tickTime=2000\ndataDir={}\nclientPort={port}\nclientPortAddress=127.0.0.1\nmaxClientCnxns=0\n\
              admin.serverPort=0\ninitLimit=4\nsyncLimit=2\n{list}\npeerType=participant\n",
@@ -445,7 +448,8 @@ fn half_of_the_servers_replaces_the_other_half() {
 
 #[test]
 fn port_and_directory_arguments_start_a_server() {
-    let ([[port, ..]], home) = (free_server_ports::<1>(), tempfile::tempdir().unwrap());
+    let [[port, ..]] = free_server_ports::<1>();
+    let home = tempfile::tempdir().unwrap();
     let data = home.path().join("data");
     // `ZooKeeperServerMain` has no arguments for these settings.
     let properties = ["-Dzookeeper.clientPortAddress=127.0.0.1", "-Dzookeeper.admin.serverPort=0"];

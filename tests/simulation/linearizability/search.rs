@@ -126,7 +126,9 @@ impl<'a> Search<'a> {
     }
 
     fn run(mut self, steps_max: u64) -> Verdict {
-        let (answered, mut least_undecided, mut steps) = (self.undecided, self.undecided, 0);
+        let answered = self.undecided;
+        let mut least_undecided = self.undecided;
+        let mut steps = 0;
         let mut event = self.next[HEAD];
         while self.undecided > 0 {
             steps += 1;

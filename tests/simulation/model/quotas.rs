@@ -43,7 +43,8 @@ impl Model {
         let quotas = self.quotas.iter().filter(|(top, _)| path::is_at_or_below(path, top));
         let Some((top, limits)) = quotas.max_by_key(|(top, _)| top.len()) else { return Ok(()) };
         let before = self.znodes.get(path).and_then(|znode| znode.data.as_ref()).map_or(0, Bytes::len);
-        let (after, (znodes, bytes)) = (data.map_or(0, Bytes::len), self.usage(top));
+        let after = data.map_or(0, Bytes::len);
+        let (znodes, bytes) = self.usage(top);
         let too_many = new_znodes > 0 && limits.znodes.is_some_and(|limit| znodes + new_znodes > limit);
         let too_long = after > before && limits.bytes.is_some_and(|limit| bytes - before + after > limit);
         if too_many || too_long { Err(error(Code::QuotaExceeded)) } else { Ok(()) }

@@ -62,7 +62,8 @@ impl Model {
                 let exists = self.znodes.contains_key(path.as_str());
                 match create {
                     Some(acl) if !exists && *precondition == Precondition::None => {
-                        let (path, mode) = (path.as_str(), CreateMode::Persistent);
+                        let path = path.as_str();
+                        let mode = CreateMode::Persistent;
                         self.create(
                             &CreateArguments { path, data: data.as_ref(), acl, mode, parents: false },
                             request,

@@ -85,7 +85,8 @@ impl Ensemble {
     /// The leader receives a follower's ACKEPOCH. `is_counted`: the ACKEPOCH contains a promise that counts for the
     /// quorum.
     fn receive_ack(&mut self, server: ServerId, connection: Connection, is_counted: bool, rules: Rules) {
-        let (follower_last, leader_last) = (self.server(server).log.last(), self.server(connection.leader).log.last());
+        let follower_last = self.server(server).log.last();
+        let leader_last = self.server(connection.leader).log.last();
         self.server_mut(server).role = Role::Following(Connection { stage: Stage::EpochAcked, ..connection });
         let Some(leader) = self.leader_mut(connection.leader) else { return };
         let Some(promised) = leader.discovery.filter(|_| is_counted) else { return };

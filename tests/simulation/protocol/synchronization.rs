@@ -13,7 +13,8 @@ impl Ensemble {
     /// The truncation and its sync are one step: a crash that undoes the truncation equals a crash before it.
     pub(crate) fn plan_records(mut self, server: ServerId, rules: Rules) -> Option<Ensemble> {
         let connection = self.connection_to_synchronize(server)?;
-        let (leader_log, follower_log) = (self.server(connection.leader).log, self.server(server).log);
+        let leader_log = self.server(connection.leader).log;
+        let follower_log = self.server(server).log;
         let common = leader_log.common_prefix(&follower_log);
         let truncated = &follower_log.records()[common..];
         let is_unknown = |epoch| leader_log.records().iter().all(|record| record.epoch != epoch);

@@ -185,7 +185,8 @@ impl World {
     }
 
     pub(crate) fn disconnect_administrator(&mut self) {
-        (self.administrator.pending, self.administrator.response) = (None, None);
+        self.administrator.pending = None;
+        self.administrator.response = None;
         if let Some(Connection { server, outbox, .. }) = self.administrator.connection.take() {
             let in_us = self.administrator.rng.below(2_000);
             self.schedule(in_us, Some(server), Event::ClientDisconnected(server, outbox));

@@ -88,8 +88,10 @@ impl World {
         let Some(process) = &mut server.process else { return };
         let connection = Connection { server: id, incarnation: server.incarnation, outbox: process.calls };
         self.anonymous_reader.tag.0 += 1;
-        (self.anonymous_reader.path, self.anonymous_reader.is_answered) = (path, false);
-        (self.anonymous_reader.connection, self.anonymous_reader.sent_us) = (Some(connection), self.now_us);
+        self.anonymous_reader.path = path;
+        self.anonymous_reader.is_answered = false;
+        self.anonymous_reader.connection = Some(connection);
+        self.anonymous_reader.sent_us = self.now_us;
         let op = Op::Local(LocalOp::Read {
             op: ReadOp::Get { path: Path::new(path).expect("shared paths are valid") },
             watch: false,

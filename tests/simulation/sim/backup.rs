@@ -38,7 +38,8 @@ impl Backup {
     /// # Errors
     /// If the file cannot be read.
     pub(crate) fn from_file<F: DiskFile>(mut copy: SnapshotCopy<F>) -> Result<Backup, SnapshotError> {
-        let (mut parser, mut content) = (SnapshotParser::default(), Vec::new());
+        let mut parser = SnapshotParser::default();
+        let mut content = Vec::new();
         while let Some(piece) = copy.next_piece()? {
             parser.push(&piece);
             while let Some(part) = parser.next().expect("a copy verifies each piece") {
@@ -69,7 +70,8 @@ impl Backup {
         for _ in 0..rng.below(20) {
             other.create(session, "/other/n-", "other", CreateMode::PersistentSequential);
         }
-        let (mut encoder, mut content) = (SnapshotEncoder::new(&mut other.tree), Vec::new());
+        let mut encoder = SnapshotEncoder::new(&mut other.tree);
+        let mut content = Vec::new();
         while let Some(chunk) = encoder.next_chunk(&other.tree, CHUNK_BYTES_MAX) {
             content.extend_from_slice(&chunk);
         }
@@ -83,7 +85,8 @@ impl Backup {
         let (ephemerals, mut znodes): (Vec<WalkItem>, _) = walk(&mut tree).into_iter().partition(is_ephemeral);
         let parents = ephemerals.iter().filter_map(|item| path::parent(&item.path)).map(str::to_owned).collect();
         clear_child_stats(&mut znodes, &parents);
-        let (zxid, state_digest) = (tree.applied(), tree.digest());
+        let zxid = tree.applied();
+        let state_digest = tree.digest();
         let (content, timeline_digest) = strip_timeline(content);
         let restored_digest = state_digest.wrapping_sub(timeline_digest);
         Backup { zxid, state_digest, restored_digest, content, is_foreign: false, znodes, parents }
@@ -124,7 +127,9 @@ fn walk(tree: &mut Tree) -> Vec<WalkItem> {
 /// Clears the fields that a deletion of ephemeral children changes.
 fn clear_child_stats(znodes: &mut [WalkItem], parents: &BTreeSet<String>) {
     for znode in znodes.iter_mut().filter(|znode| parents.contains(&znode.path)) {
-        (znode.stat.pzxid, znode.stat.cversion, znode.stat.num_children) = (Zxid::ZERO, 0, 0);
+        znode.stat.pzxid = Zxid::ZERO;
+        znode.stat.cversion = 0;
+        znode.stat.num_children = 0;
     }
 }
 
@@ -148,7 +153,9 @@ impl ForeignEnsemble {
     }
 
     fn create(&mut self, session: SessionId, path: &str, data: &str, mode: CreateMode) {
-        let (path, data, acl) = (Path::new(path).unwrap(), Some(data.to_owned().into()), Acl::OPEN.entries());
+        let path = Path::new(path).unwrap();
+        let data = Some(data.to_owned().into());
+        let acl = Acl::OPEN.entries();
         self.execute(session, &Update::Write(WriteOp::Create { path, data, acl, mode, parents: true }));
     }
 

@@ -67,7 +67,9 @@ impl World {
     /// A serving ensemble in which all servers have [`KEY`]. It writes snapshots only on request.
     pub(super) fn with_key(seed: u64, voters: usize, change: impl FnOnce(&mut Swarm)) -> World {
         let mut world = World::serving(seed, voters, |swarm| {
-            (swarm.hash_salt, swarm.snapshot_records, swarm.clients.timeout_ms) = (!seed << 8, 100_000, 3_000);
+            swarm.hash_salt = !seed << 8;
+            swarm.snapshot_records = 100_000;
+            swarm.clients.timeout_ms = 3_000;
             // With the shortest history, servers also lack memory, and put their readings off.
             swarm.history_bytes = 20_000;
             change(swarm);
@@ -81,7 +83,9 @@ impl World {
     fn unfounded(seed: u64) -> World {
         let mut world = World::with(seed, |swarm| {
             let mut swarm = Swarm { voters: 3, has_tenants: false, sync_us: 0, ..swarm.without_faults() };
-            (swarm.hash_salt, swarm.clients.count, swarm.clients.think_us) = (!seed << 8, 3, 300_000);
+            swarm.hash_salt = !seed << 8;
+            swarm.clients.count = 3;
+            swarm.clients.think_us = 300_000;
             swarm
         });
         world.ids().into_iter().for_each(|id| world.give_empty_disk(id, Completeness::Complete));
@@ -95,7 +99,8 @@ impl World {
 
     /// Does not expect a reply, since a repair of the leader may come first.
     fn set(&mut self, path: &str, bytes: usize) {
-        let (path, data) = (Path::new(path).unwrap(), Some(vec![b'v'; bytes].into()));
+        let path = Path::new(path).unwrap();
+        let data = Some(vec![b'v'; bytes].into());
         let set = WriteOp::SetData { path, data, precondition: Precondition::None, create: Some(Acl::OPEN.entries()) };
         call(self, self.after_leader(0), set);
     }
@@ -261,7 +266,8 @@ fn replaced_first_marker(seed: u64) -> World {
 /// A restore changes the timeline. The member that has missed it still belongs, and a foreign one still does not.
 fn restore_without_a_member(seed: u64) -> World {
     let mut world = World::with_key(seed, 3, |swarm| {
-        (swarm.restores.every_ms, swarm.restores.foreign) = (500, [0, 1_000_000][seed as usize % 2]);
+        swarm.restores.every_ms = 500;
+        swarm.restores.foreign = [0, 1_000_000][seed as usize % 2];
     });
     let absent = world.after_leader(1);
     world.crash(absent);
@@ -311,7 +317,8 @@ fn flip_in_memory(seed: u64) -> World {
 /// The leader or a follower is outvoted, also by a server that has copied the state before the flip.
 fn flip_in_digest(seed: u64) -> World {
     let mut world = World::with_key(seed, 3, |swarm| swarm.window.cache_bytes = 0);
-    let (wrong, copy) = (world.after_leader(seed % 2), world.after_leader(2));
+    let wrong = world.after_leader(seed % 2);
+    let copy = world.after_leader(2);
     if seed % 4 >= 2 {
         world.crash(copy);
         world.purge_log_of_leader();
@@ -328,8 +335,12 @@ fn flip_in_digest(seed: u64) -> World {
 /// Too few servers run to outvote the wrong one, until another returns: one of three, two of five, or the only voter.
 fn undecidable_difference(seed: u64) -> World {
     let (voters, observers, place) = [(3, 0, 0), (3, 0, 1), (5, 0, 1), (1, 2, 1)][seed as usize % 4];
-    let mut world = World::with_key(seed, voters, |swarm| (swarm.observers, swarm.clients.count) = (observers, 5));
-    let (wrong, absent) = (world.after_leader(place), world.after_leader(2));
+    let mut world = World::with_key(seed, voters, |swarm| {
+        swarm.observers = observers;
+        swarm.clients.count = 5;
+    });
+    let wrong = world.after_leader(place);
+    let absent = world.after_leader(2);
     world.crash(absent);
     if voters == 5 {
         world.crash(world.after_leader(3));
@@ -345,8 +356,12 @@ fn undecidable_difference(seed: u64) -> World {
 /// The third server returns, but has only the word of the wrong leader, also after a restart. The sound follower keeps
 /// its data.
 fn copy_of_wrong_leader(seed: u64) -> World {
-    let mut world = World::with_key(seed, 3, |swarm| (swarm.window.cache_bytes, swarm.snapshot_records) = (0, 30));
-    let (wrong, copy) = (world.after_leader(0), world.after_leader(2));
+    let mut world = World::with_key(seed, 3, |swarm| {
+        swarm.window.cache_bytes = 0;
+        swarm.snapshot_records = 30;
+    });
+    let wrong = world.after_leader(0);
+    let copy = world.after_leader(2);
     world.crash(copy);
     assert!(world.take_snapshot(wrong));
     world.flip_key(wrong, true);
@@ -373,8 +388,12 @@ fn copy_of_wrong_leader(seed: u64) -> World {
 
 /// The wrong leader logs enough for many snapshots. The third server still gets a sound state, and outvotes it.
 fn copy_during_dispute(seed: u64) -> World {
-    let mut world = World::with_key(seed, 3, |swarm| (swarm.window.cache_bytes, swarm.snapshot_records) = (0, 30));
-    let (wrong, copy) = (world.after_leader(0), world.after_leader(2));
+    let mut world = World::with_key(seed, 3, |swarm| {
+        swarm.window.cache_bytes = 0;
+        swarm.snapshot_records = 30;
+    });
+    let wrong = world.after_leader(0);
+    let copy = world.after_leader(2);
     world.crash(copy);
     // No snapshot is due before the follower has noticed the flip.
     assert!(world.take_snapshot(wrong));
@@ -408,7 +427,8 @@ fn backup_during_dispute(seed: u64) -> World {
 /// A follower is wrong from its start on, so it cannot tell that the third server's copy is older than the difference.
 fn confirmed_copy(seed: u64) -> World {
     let mut world = World::with_key(seed, 3, |swarm| swarm.window.cache_bytes = 0);
-    let (wrong, copy) = (world.after_leader(1), world.after_leader(2));
+    let wrong = world.after_leader(1);
+    let copy = world.after_leader(2);
     world.crash(copy);
     world.purge_log_of_leader();
     world.start_from_copy(copy);
@@ -427,7 +447,8 @@ fn confirmed_copy(seed: u64) -> World {
 /// The third server has lost its disk. The wrong one has to keep its own until the third votes again.
 fn witness_without_vote(seed: u64) -> World {
     let mut world = World::with_key(seed, 3, |swarm| swarm.check_pause_ms = 100);
-    let (wrong, wiped) = (world.after_leader(seed % 2), world.after_leader(2));
+    let wrong = world.after_leader(seed % 2);
+    let wiped = world.after_leader(2);
     world.crash(wiped);
     world.give_empty_disk(wiped, Completeness::New);
     world.flip_key(wrong, true);
@@ -485,7 +506,8 @@ fn futile_repair(seed: u64) -> World {
 /// A single server has not noticed yet that a record is damaged. Unless a snapshot covers that record, the memory is
 /// its only copy.
 fn flip_with_damaged_files(seed: u64) -> World {
-    let (mut world, id) = (World::with_key(seed, 1, |_| ()), Id(0));
+    let mut world = World::with_key(seed, 1, |_| ());
+    let id = Id(0);
     let is_covered = seed % 2 == 1 && world.take_snapshot(id);
     let server = world.server(id);
     for segment in server.disk.paths().into_iter().filter(|path| path.ends_with(".qlog")) {

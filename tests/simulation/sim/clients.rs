@@ -313,7 +313,8 @@ impl Client {
                 self.write_with_id(Write::Sequential { token }, context)
             }
             38..52 => {
-                let (path, value) = (self.register_path(), self.unique_value());
+                let path = self.register_path();
+                let value = self.unique_value();
                 self.write(Write::Register { path, value, is_ordered: self.has_exclusive_session() }, context)
             }
             // One at a time: concurrent operations of one client would weaken the check.
@@ -463,7 +464,9 @@ impl Client {
     fn change_quota(&mut self) -> Op {
         let path = Path::new("/zookeeper/quota/m/zookeeper_limits").unwrap();
         let data = Some(format!("countHardLimit={}", self.rng.below(20)).into());
-        let (acl, mode, precondition) = (Acl::OPEN.entries(), CreateMode::Persistent, Precondition::None);
+        let acl = Acl::OPEN.entries();
+        let mode = CreateMode::Persistent;
+        let precondition = Precondition::None;
         Op::Update(Update::Write(match self.rng.below(4) {
             0 => WriteOp::Delete { path, precondition },
             1 => WriteOp::SetData { path, data, precondition, create: None },
@@ -473,7 +476,8 @@ impl Client {
 
     /// Changes a znode that only watches read, or whether they may read it.
     fn change_secret(&mut self) -> Op {
-        let (path, precondition) = (Path::new(format!("{}/secret", self.root())).unwrap(), Precondition::None);
+        let path = Path::new(format!("{}/secret", self.root())).unwrap();
+        let precondition = Precondition::None;
         let perms = if self.rng.coin() { Perms::ALL } else { Perms::WRITE.union(Perms::ADMIN) };
         let acl = vec![AclEntry { perms, scheme: "world".into(), id: "anyone".into() }];
         match self.rng.coin() {
@@ -516,11 +520,13 @@ impl Client {
             }
             Write::Sequential { token } => {
                 let path = Path::new(format!("{}/seq/n-", self.root())).unwrap();
-                let (data, mode) = (Some(token.clone().into()), CreateMode::PersistentSequential);
+                let data = Some(token.clone().into());
+                let mode = CreateMode::PersistentSequential;
                 WriteOp::Create { path, data, acl, mode, parents: true }
             }
             Write::Register { path, value, .. } => {
-                let (path, data) = (Path::new(path.as_str()).unwrap(), Some(format!("{value} {padding}").into()));
+                let path = Path::new(path.as_str()).unwrap();
+                let data = Some(format!("{value} {padding}").into());
                 match self.has_register {
                     true => WriteOp::SetData { path, data, precondition: Precondition::None, create: Some(acl) },
                     false => WriteOp::Create { path, data, acl, mode: CreateMode::Persistent, parents: true },
@@ -631,7 +637,8 @@ impl Client {
             (RequestKind::OpenSession(secret), Ok(Reply::Session { id, .. })) => {
                 self.session = Some((id, secret));
                 self.has_new_session = !self.attaches;
-                (self.is_attached, self.has_unanswered_attach) = (false, false);
+                self.is_attached = false;
+                self.has_unanswered_attach = false;
             }
             (RequestKind::Attach, Ok(_)) => self.is_attached = true,
             // Another client may have created the tenant.
@@ -711,7 +718,8 @@ impl Client {
         checker.writes.on_send(&write);
         let Write::Unique { path } = &write else { unreachable!("`write` is a `Write::Unique`") };
         let path = Path::new(path.as_str()).unwrap();
-        let (acl, mode) = (Acl::OPEN.entries(), CreateMode::Persistent);
+        let acl = Acl::OPEN.entries();
+        let mode = CreateMode::Persistent;
         let op = Op::Update(Update::Write(WriteOp::Create { path, data: None, acl, mode, parents: true }));
         let at_least = self.seen.max(checker.history.last_acknowledged());
         let tag = self.send(RequestKind::Write(write, None), SessionId::NONE, at_least);

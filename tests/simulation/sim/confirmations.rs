@@ -39,7 +39,8 @@ impl World {
 
     /// The log thread asks whether a confirmation is due, unless it is writing a batch.
     pub(crate) fn ask_for_confirmation(&mut self, id: Id) {
-        let (now_us, takes_us) = (self.now_us, self.confirmation_us(id));
+        let now_us = self.now_us;
+        let takes_us = self.confirmation_us(id);
         let Some(process) = self.servers[id.0].process.as_mut().filter(|process| !process.is_log_due) else { return };
         let Confirmations { asks_at_us, writing, .. } = &mut process.confirmations;
         let at_us = match process.log.next_confirmation(Duration::from_micros(now_us)) {

@@ -136,7 +136,8 @@ impl Contender {
         let Some(index) = self.in_flight.iter().position(|(sent, ..)| *sent == tag) else { return };
         let (_, op, sent_us) = self.in_flight.remove(index);
         if let (Op::Update(Update::OpenSession { secret, .. }), Ok(Reply::Session { id, .. })) = (&op, &response) {
-            (self.session, self.is_attached) = (Some((*id, *secret)), false);
+            self.session = Some((*id, *secret));
+            self.is_attached = false;
         }
         let Some((session, _)) = self.session else { return };
         match (op, &response) {
@@ -150,7 +151,9 @@ impl Contender {
                 self.on_write_reply(session, &response, now_us, promises);
             }
             promises.on_release(session);
-            (self.session, self.call, self.release) = (None, None, None);
+            self.session = None;
+            self.call = None;
+            self.release = None;
             self.in_flight.clear();
         }
     }
@@ -160,7 +163,8 @@ impl Contender {
         match response {
             Ok(Reply::Created { stat, .. }) => {
                 promises.on_acquired(session, now_us);
-                let (path, precondition) = (Path::new(LOCK).unwrap(), Precondition::Mzxid(stat.mzxid));
+                let path = Path::new(LOCK).unwrap();
+                let precondition = Precondition::Mzxid(stat.mzxid);
                 self.release = Some(WriteOp::Delete { path, precondition });
             }
             Ok(_) => {}
@@ -184,7 +188,8 @@ fn is_unproven(tag: Tag, op: &Op) -> bool {
 
 /// Creates the lock, with data that no other call has.
 fn create(session: SessionId, sequence: u64) -> WriteOp {
-    let (path, data) = (Path::new(LOCK).unwrap(), Some(format!("{session} {sequence}").into()));
+    let path = Path::new(LOCK).unwrap();
+    let data = Some(format!("{session} {sequence}").into());
     WriteOp::Create { path, data, acl: Acl::OPEN.entries(), mode: CreateMode::Ephemeral, parents: true }
 }
 
@@ -192,7 +197,8 @@ impl World {
     /// The contender reads its replies, may move to another server, and sends a request.
     pub(crate) fn run_contender(&mut self, index: usize) {
         let is_closed = self.read_contender_deliveries(index);
-        let (now_us, stops) = (self.now_us, self.faults_stopped);
+        let now_us = self.now_us;
+        let stops = self.faults_stopped;
         let contender = &mut self.contenders[index];
         let is_stalled = contender.in_flight.first().is_some_and(|(.., sent_us)| now_us > sent_us + STALL_US);
         if (stops || is_closed || is_stalled || contender.rng.below(30) == 0)

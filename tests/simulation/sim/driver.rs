@@ -122,7 +122,8 @@ impl World {
 
     /// Recovers the state with which a process of this server would start on this disk.
     pub(crate) fn recover(&self, id: Id, disk: SimDisk) -> Result<Recovered<SimDisk>, RecoverError> {
-        let (swarm, founding) = (self.swarm.clone(), self.configured_members(id));
+        let swarm = self.swarm.clone();
+        let founding = self.configured_members(id);
         let options = self.disk_options();
         let Server { incarnation, repairs, .. } = self.servers[id.0];
         let config = move |server, cluster| Config {
@@ -303,7 +304,8 @@ impl World {
     /// Passes the results of the log thread to the replica, and schedules the next work of the log thread.
     pub(crate) fn report(&mut self, id: Id, inputs: Vec<DiskInput>, unfinished: bool) {
         let Some(process) = &mut self.servers[id.0].process else { return };
-        let (mut has_filled, mut has_emptied) = (false, false);
+        let mut has_filled = false;
+        let mut has_emptied = false;
         for input in &inputs {
             if let DiskInput::Space(level) = input {
                 let was_full = std::mem::replace(&mut process.level, *level) >= SpaceLevel::Low;

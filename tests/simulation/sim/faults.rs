@@ -66,7 +66,9 @@ pub(crate) enum Fault {
 impl World {
     /// Mean interval between two faults of a kind; 0 if the kind is not scheduled.
     fn every_ms(&self, fault: Fault) -> u64 {
-        let (crashes, network, clocks) = (&self.swarm.crashes, &self.swarm.network, &self.swarm.clocks);
+        let crashes = &self.swarm.crashes;
+        let network = &self.swarm.network;
+        let clocks = &self.swarm.clocks;
         match fault {
             Fault::Crash => crashes.crash_every_ms,
             Fault::CrashAll => crashes.all_every_ms,
@@ -247,7 +249,8 @@ impl World {
         }
         let damage = if hits_end { damage_end_of_log } else { damage };
         self.crash_and_restart(id);
-        let (seed, copy) = (self.rngs.faults.next_u64(), self.servers[id.0].disk.fork());
+        let seed = self.rngs.faults.next_u64();
+        let copy = self.servers[id.0].disk.fork();
         copy.set_faults(self.swarm.faultless_disk());
         damage(&copy, seed);
         match self.recover(id, copy).map(|recovered| recovered.found) {
@@ -260,8 +263,8 @@ impl World {
             Err(error) => {
                 assert!(error.is_damage(), "NoCorruption: damage is reported as another error: {error:?}");
                 self.count_fault(id, "data damaged");
-                (self.server(id).completeness, self.server(id).has_undetected_damage) =
-                    (Completeness::Incomplete, true);
+                self.server(id).completeness = Completeness::Incomplete;
+                self.server(id).has_undetected_damage = true;
                 self.checker.history.on_wipe(id);
             }
         }
@@ -287,7 +290,9 @@ impl World {
             disk.set_faults(self.swarm.disk.clone());
         }
         let server = self.server(id);
-        (server.disk, server.completeness, server.has_undetected_damage) = (disk, completeness, false);
+        server.disk = disk;
+        server.completeness = completeness;
+        server.has_undetected_damage = false;
         server.foreign_disk = None;
         self.checker.history.on_wipe(id);
     }
@@ -336,7 +341,8 @@ impl World {
     /// reaches a quorum.
     pub(crate) fn cut_mesh(&mut self, centre: Id) {
         self.network.heal();
-        let (cut_quarters, spares_centre) = (1 + self.rngs.faults.below(4), self.rngs.faults.coin());
+        let cut_quarters = 1 + self.rngs.faults.below(4);
+        let spares_centre = self.rngs.faults.coin();
         for b in self.ids() {
             for a in (0..b.0).map(Id) {
                 if self.rngs.faults.below(4) < cut_quarters && !(spares_centre && (a == centre || b == centre)) {

@@ -79,8 +79,10 @@ impl World {
         let Some(process) = &mut server.process else { return false };
         let right = value(process.replica.tree(), flip.path);
         let Some((right, _)) = right.filter(|_| process.replica.flip(flip)) else { return false };
-        let (tree, Flip { path, is_in_digest, .. }) = (process.replica.tree(), flip);
-        let (wrong, applied) = (value(tree, path).expect("it was just flipped"), tree.applied());
+        let tree = process.replica.tree();
+        let Flip { path, is_in_digest, .. } = flip;
+        let wrong = value(tree, path).expect("it was just flipped");
+        let applied = tree.applied();
         server.flipped = Some(Flipped { path: path.to_owned(), right, wrong, applied, is_in_digest });
         server.was_flipped = true;
         self.print(|| format!("{}: {flip:?}", id.server_id()));

@@ -119,13 +119,20 @@ impl World {
     /// Runs another ensemble, through one epoch or many, and mostly until the server has dropped the start of its log.
     fn leftover_disk(&mut self, id: Id, was_single: bool) -> (SimDisk, Zxid) {
         let rng = &mut self.rngs.faults;
-        let (seed, has_many_epochs, keeps_start) = (rng.next_u64(), rng.coin(), rng.below(4) == 0);
+        let seed = rng.next_u64();
+        let has_many_epochs = rng.coin();
+        let keeps_start = rng.below(4) == 0;
         let (voters, observers) = if was_single { (1, 0) } else { (self.swarm.voters, self.swarm.observers) };
         let mut other = World::serving(seed, voters, |swarm| {
-            (swarm.observers, swarm.hash_salt, swarm.disk) = (observers, seed, self.swarm.faultless_disk());
-            (swarm.segment_bytes, swarm.snapshot_records) = (64 << 10, 20);
-            (swarm.clients.value_bytes, swarm.clients.kept_bytes) = (15_000, 5_000);
-            (swarm.clients.think_us, swarm.clients.first_client_interval) = (100_000, 1);
+            swarm.observers = observers;
+            swarm.hash_salt = seed;
+            swarm.disk = self.swarm.faultless_disk();
+            swarm.segment_bytes = 64 << 10;
+            swarm.snapshot_records = 20;
+            swarm.clients.value_bytes = 15_000;
+            swarm.clients.kept_bytes = 5_000;
+            swarm.clients.think_us = 100_000;
+            swarm.clients.first_client_interval = 1;
             if has_many_epochs {
                 swarm.counter_soft_max = 7;
             }

@@ -172,7 +172,8 @@ fn failure(seed: u64) -> Option<String> {
 
 /// The first seed that fails, with its failure.
 fn first_failure(run: fn(u64) -> Option<String>) -> Option<(u64, String)> {
-    let (next, found_at) = (AtomicU64::new(0), AtomicU64::new(SEEDS_MAX));
+    let next = AtomicU64::new(0);
+    let found_at = AtomicU64::new(SEEDS_MAX);
     let search = || {
         loop {
             let seed = next.fetch_add(1, Ordering::Relaxed);

@@ -109,7 +109,8 @@ impl Network {
     pub(crate) fn passes_next(&mut self, connection: ConnectionId) -> bool {
         let Some((this_end, other)) = self.ends(connection) else { return false };
         let is_large = this_end.incoming.front().is_some_and(|next| wire_bytes(&next.message) > PACKET_BYTES);
-        let (from, to) = (other.server, this_end.server);
+        let from = other.server;
+        let to = this_end.server;
         self.passes(from, to) && !(is_large && (self.holes.contains(&from) || self.holes.contains(&to)))
     }
 

@@ -215,7 +215,8 @@ impl World {
         if matches!(message, Message::Handoff { epoch, .. } if !is_established(epoch)) {
             self.count("handoffs for log recovery");
         }
-        let (latency_us, transmission_us) = (self.latency_us(id, to), self.transmission_us(wire_bytes(&message)));
+        let latency_us = self.latency_us(id, to);
+        let transmission_us = self.transmission_us(wire_bytes(&message));
         let bytes = record_bytes(&message);
         let window = self.swarm.window;
         let Some((_, other)) = self.network.ends(connection) else { return };
@@ -229,7 +230,8 @@ impl World {
         other.incoming.push_back(InFlightMessage { message, reported_touches });
         other.sent_until_us = other.sent_until_us.max(now_us) + transmission_us;
         other.last_arrival_us = other.last_arrival_us.max(other.sent_until_us + latency_us);
-        let (at_us, connection) = (other.last_arrival_us, other.connection);
+        let at_us = other.last_arrival_us;
+        let connection = other.connection;
         self.schedule_at(at_us, None, Event::Arrive(connection));
         if transmission_us > ARRIVING_US {
             let arriving = Event::Arriving { connection, until_us: at_us };
@@ -259,7 +261,8 @@ impl World {
         if !this_end.is_open {
             return;
         }
-        let (to, is_ending) = (this_end.server, this_end.is_ending);
+        let to = this_end.server;
+        let is_ending = this_end.is_ending;
         let passes = self.network.passes_next(connection);
         if !passes && (!is_ending || self.is_noticed_late()) {
             // The message waits until the partition ends.
@@ -298,7 +301,9 @@ impl World {
         this_end.is_open = false;
         this_end.incoming.clear();
         other.is_ending = true;
-        let (to, last_us, other_connection) = (other.server, other.last_arrival_us, other.connection);
+        let to = other.server;
+        let last_us = other.last_arrival_us;
+        let other_connection = other.connection;
         let in_us = last_us.saturating_sub(now_us) + self.latency_us(id, to);
         self.schedule(in_us, None, Event::Arrive(other_connection));
         self.network.remove_closed();
@@ -315,7 +320,8 @@ impl World {
     /// Ends a connection at this end after a random number of its messages in flight. The remaining messages are lost.
     fn break_endpoint(&mut self, connection: ConnectionId, within_us: u64) {
         let Some((this_end, other)) = self.network.ends(connection) else { return };
-        let (from, to) = (other.server, this_end.server);
+        let from = other.server;
+        let to = this_end.server;
         let in_flight = if self.network.passes(from, to) { self.in_flight_count(connection) } else { 0 };
         let kept = self.rngs.network.below(in_flight as u64 + 1);
         let in_us = self.rngs.network.below(within_us + 1);

@@ -73,7 +73,8 @@ fn get(path: &str, watch: bool) -> Op {
 impl Sender {
     fn connect(world: &mut World, index: usize) -> Sender {
         let connection = world.open_outbox(Id(index / 2), Order::Fifo, OutboxLimits::default());
-        let (path, (unsent, expected)) = (format!("/pipeline-{index}"), Default::default());
+        let path = format!("/pipeline-{index}");
+
         let mut sender = Sender {
             connection,
             path,
@@ -81,8 +82,8 @@ impl Sender {
             tag: Tag(0),
             version: 0,
             is_watching: false,
-            unsent,
-            expected,
+            unsent: VecDeque::new(),
+            expected: VecDeque::new(),
             latest: [Outcome::Done; 3],
         };
         let secret = SessionSecret::default();
@@ -118,8 +119,8 @@ impl Sender {
             10..12 => self.add(Op::Local(LocalOp::Touch), Outcome::Done),
             12 => (0..1 << rng.below(7)).for_each(|_| self.add(get(LARGE, false), Outcome::Read { version: 0 })),
             kind => {
-                let (watch, consistency) =
-                    (rng.coin(), if kind < 15 { Consistency::Linearizable } else { Consistency::Local });
+                let watch = rng.coin();
+                let consistency = if kind < 15 { Consistency::Linearizable } else { Consistency::Local };
                 self.is_watching |= watch;
                 self.unsent.push_back((get(&self.path, watch), consistency));
                 self.expected.push_back(Outcome::Read { version });
@@ -187,7 +188,9 @@ fn finish(senders: &mut [Sender], world: &mut World, rng: &mut Rng) {
 
 fn run(seed: u64) {
     let mut world = World::serving(seed, 3, |swarm| {
-        (swarm.observers, swarm.snapshot_records, swarm.segment_bytes) = (1, 100_000, 1 << 20);
+        swarm.observers = 1;
+        swarm.snapshot_records = 100_000;
+        swarm.segment_bytes = 1 << 20;
         swarm.work_us = seed % 3 * 5;
         swarm.network.latency_us.1 <<= seed % 4;
     });

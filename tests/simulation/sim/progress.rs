@@ -35,9 +35,13 @@ impl World {
     pub(crate) fn serving(seed: u64, voters: usize, change: impl FnOnce(&mut Swarm)) -> World {
         let mut world = World::with(seed, |swarm| {
             let mut swarm = swarm.without_faults();
-            (swarm.voters, swarm.has_tenants, swarm.chaos_ms, swarm.network.is_like_tcp) =
-                (voters, false, 60_000, true);
-            (swarm.clients.count, swarm.clients.think_us, swarm.clients.timeout_ms) = (voters, 300_000, 30_000);
+            swarm.voters = voters;
+            swarm.has_tenants = false;
+            swarm.chaos_ms = 60_000;
+            swarm.network.is_like_tcp = true;
+            swarm.clients.count = voters;
+            swarm.clients.think_us = 300_000;
+            swarm.clients.timeout_ms = 30_000;
             swarm.sync_us = 0;
             change(&mut swarm);
             swarm
@@ -95,7 +99,8 @@ impl World {
 /// A partition of any shape, in which some servers are down, and some have logs that are behind.
 fn partial_partition(seed: u64, rng: &mut Rng) -> World {
     let mut world = World::serving(seed, [3, 5, 5, 7][rng.below(4) as usize], |_| ());
-    let (centre, other) = (world.random_server(), world.random_server());
+    let centre = world.random_server();
+    let other = world.random_server();
     let stopped: Vec<Id> = [centre, other].into_iter().filter(|_| rng.coin()).collect();
     stopped.iter().for_each(|id| world.crash(*id));
     world.advance_by(1_000_000);
@@ -140,7 +145,8 @@ fn slow_links(seed: u64, rng: &mut Rng) -> World {
     let distance_us = [0, 75_000, 200_000, 400_000][rng.below(4) as usize];
     let mut world = World::serving(seed, 3, |swarm| swarm.network.distance_us = distance_us);
     world.swarm.network.bytes_per_second = [5_000, 50_000][rng.below(2) as usize];
-    (world.swarm.clients.value_bytes, world.swarm.clients.outstanding) = (15_000, 1);
+    world.swarm.clients.value_bytes = 15_000;
+    world.swarm.clients.outstanding = 1;
     let leader = world.leader().expect("the ensemble has formed");
     let follower = Id((leader.0 + 1) % 3);
     world.expect_no_election(|world| {
@@ -151,7 +157,8 @@ fn slow_links(seed: u64, rng: &mut Rng) -> World {
         world.advance_by(5_000_000);
         world.start(follower);
         world.clients_paused = true;
-        let (wanted, mut applied) = (world.checker.history.last(), None);
+        let wanted = world.checker.history.last();
+        let mut applied = None;
         let has_caught_up = world.advance_until(600_000, |world| {
             applied = world.servers[follower.0].process.as_ref().map(|process| process.replica.tree().applied());
             applied >= Some(wanted)
@@ -192,7 +199,8 @@ fn standstills(seed: u64, rng: &mut Rng) -> World {
 fn silence_after_stalls(seed: u64, rng: &mut Rng) -> World {
     let mut world = World::serving(seed, [3, 5][rng.below(2) as usize], |_| ());
     for _ in 0..rng.below(8) {
-        let (stall_us, well_us) = (300_000 + rng.below(2_700_000), 100_000 + rng.below(1_000_000));
+        let stall_us = 300_000 + rng.below(2_700_000);
+        let well_us = 100_000 + rng.below(1_000_000);
         if rng.below(3) > 0 {
             world.stand_still(stall_us, well_us);
         } else {
@@ -212,8 +220,10 @@ fn silence_after_stalls(seed: u64, rng: &mut Rng) -> World {
 /// The leader stays in office through a standstill that is longer than the timeout of sessions at its followers.
 fn silent_quorum(seed: u64, rng: &mut Rng) -> World {
     let mut world = World::serving(seed, 3, |swarm| {
-        (swarm.timing.sync_limit_ms, swarm.clients.timeout_ms) = (8_000, 3_000);
-        (swarm.clients.first_client_interval, swarm.clients.moves) = (1, Default::default());
+        swarm.timing.sync_limit_ms = 8_000;
+        swarm.clients.timeout_ms = 3_000;
+        swarm.clients.first_client_interval = 1;
+        swarm.clients.moves = Default::default();
     });
     let expired = world.checker.sessions.expired;
     world.expect_no_election(|world| world.stand_still(5_000_000 + rng.below(2_000_000), 0));

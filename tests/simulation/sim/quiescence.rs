@@ -324,7 +324,8 @@ impl World {
     pub(crate) fn states(&self) -> Vec<String> {
         let describe = |server: &super::server::Server| {
             let status = server.process.as_ref().map(|process| process.replica.status());
-            let (id, disk) = (server.id.server_id(), server.disk_usage());
+            let id = server.id.server_id();
+            let disk = server.disk_usage();
             format!("{id}: retired {}, {:?}, {status:?}, {disk}", server.is_retired, server.completeness)
         };
         self.servers.iter().map(describe).collect()
@@ -384,7 +385,8 @@ impl World {
         let Some(leader) = self.leader() else { panic!("Liveness: no leader") };
         let last = self.checker.history.last();
         let replayed = self.checker.history.replay(&self.checker.restores, past_trees);
-        let (changes, flips) = (self.checker.history.changes(), self.checker.history.access_flips());
+        let changes = self.checker.history.changes();
+        let flips = self.checker.history.access_flips();
         let restored = self.checker.restores.last(last);
         let knows_all_features = self.servers[leader.0]
             .process

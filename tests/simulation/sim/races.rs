@@ -108,7 +108,8 @@ fn open_session(world: &mut World, server: Id) -> SessionId {
 }
 
 fn create() -> WriteOp {
-    let (path, acl) = (Path::new(KEY).unwrap(), Acl::OPEN.entries());
+    let path = Path::new(KEY).unwrap();
+    let acl = Acl::OPEN.entries();
     WriteOp::Create { path, data: None, acl, mode: CreateMode::Persistent, parents: false }
 }
 
@@ -147,7 +148,8 @@ fn keep_alive_for_lost_leader(world: &mut World, [leader, follower, next]: [Id; 
     expect_success(Client::new(world, leader, Order::None, None).call(world, transfer));
     world.advance_by(200_000);
     assert_eq!(world.status_of(follower).leader, leader.server_id(), "the follower has noticed the change");
-    let (mut client, sent_us) = (Client::new(world, follower, Order::None, Some(session)), world.now_us);
+    let mut client = Client::new(world, follower, Order::None, Some(session));
+    let sent_us = world.now_us;
     client.send(world, LocalOp::Touch);
     world.wait_for("the loss of the leader", LIMIT_MS, |world| world.status_of(follower).role == Role::Looking);
     world.heal();

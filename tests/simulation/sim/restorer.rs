@@ -116,7 +116,8 @@ impl Restorer {
     /// The next step of the restore. `None` if the restore is abandoned without an abort. `is_saturated`: a shared
     /// znode has too many unanswered operations. The restore is then aborted: its end would be one more operation.
     fn next_step(&mut self, is_saturated: bool) -> Option<Restore> {
-        let (rng, must_restore) = (&mut self.rng, self.must_restore);
+        let rng = &mut self.rng;
+        let must_restore = self.must_restore;
         let restoring = self.restoring.as_mut()?;
         let Some(id) = restoring.id else {
             // Without its id, a restore cannot be continued or aborted.
@@ -200,7 +201,10 @@ impl World {
             }
             let chunk_count = 1 + rng.below(5) as usize;
             let chunk_bytes = backup.content.len().div_ceil(chunk_count).min(RESTORE_CHUNK_BYTES_MAX);
-            let (id, chunks, is_valid, is_abandoned) = (None, 0, true, false);
+            let id = None;
+            let chunks = 0;
+            let is_valid = true;
+            let is_abandoned = false;
             self.restorer.restoring = Some(RestoreProgress { backup, id, chunks, chunk_bytes, is_valid, is_abandoned });
         }
         let step = self.restorer.next_step(self.checker.shared_znodes.is_any_saturated());
@@ -308,7 +312,8 @@ impl World {
             (Restore::Begin { .. }, StepOutcome::Done(zxid)) => restoring.id = Some(zxid),
             (Restore::Chunk { .. }, StepOutcome::Done(_)) => restoring.chunks += 1,
             (Restore::Finish { .. }, StepOutcome::Done(_)) => {
-                (self.restorer.restoring, self.restorer.must_restore) = (None, false);
+                self.restorer.restoring = None;
+                self.restorer.must_restore = false;
             }
             _ => restoring.is_abandoned = true,
         }
@@ -343,7 +348,8 @@ impl World {
     /// Abandons the current restore, and sets whether a new one has to succeed.
     pub(crate) fn set_must_restore(&mut self, must_restore: bool) {
         self.disconnect_restorer();
-        (self.restorer.restoring, self.restorer.must_restore) = (None, must_restore);
+        self.restorer.restoring = None;
+        self.restorer.must_restore = must_restore;
     }
 }
 

@@ -29,7 +29,8 @@ fn random_path(rng: &mut Rng) -> String {
 }
 
 fn random_write(rng: &mut Rng) -> WriteOp {
-    let (path, precondition) = (Path::new(random_path(rng)).unwrap(), Precondition::None);
+    let path = Path::new(random_path(rng)).unwrap();
+    let precondition = Precondition::None;
     match rng.below(4) {
         0 => WriteOp::Delete { path, precondition },
         1 => WriteOp::SetData { path, data: Some(vec![0; 1 << rng.below(12)].into()), precondition, create: None },
@@ -77,13 +78,15 @@ impl Watcher {
     }
 
     fn call(&mut self, world: &mut World, op: impl Into<Op>) {
-        (self.has_reply, self.tag) = (false, Tag(self.tag.0 + 1));
+        self.has_reply = false;
+        self.tag = Tag(self.tag.0 + 1);
         world.deliver_to_server(self.connection, self.tag, Request::new(op, Arc::new(Caller::anonymous())));
         self.read_until(world, |watcher| watcher.has_reply);
     }
 
     fn read_until(&mut self, world: &mut World, holds: impl Fn(&Watcher) -> bool) {
-        let (Connection { server, outbox, .. }, until_us) = (self.connection, world.now_us + 5_000_000);
+        let Connection { server, outbox, .. } = self.connection;
+        let until_us = world.now_us + 5_000_000;
         while !holds(self) {
             assert!(world.now_us < until_us, "Liveness: a watcher waits at {server:?}");
             world.advance_by(500);
@@ -107,11 +110,13 @@ impl Watcher {
 /// Returns the number of watches that have resumed from before the history.
 fn run(seed: u64) -> usize {
     let world = &mut World::serving(seed, 3, |swarm| {
-        (swarm.observers, swarm.history_bytes) = (1, 2_000 << (seed % 5));
+        swarm.observers = 1;
+        swarm.history_bytes = 2_000 << (seed % 5);
         swarm.clients.count = swarm.clients.count.min(1);
     });
     let status = |world: &World, id: Id| world.servers[id.0].process.as_ref().map(|process| process.replica.status());
-    let (rng, mut shortcuts) = (&mut Rng::new(seed.rotate_left(8)), 0);
+    let rng = &mut Rng::new(seed.rotate_left(8));
+    let mut shortcuts = 0;
     let mut live = Watcher::start(world, Id(0), "/watched", WatchScope::Recursive, None);
     for _ in 0..ROUNDS {
         let server = Id(1 + rng.below(3) as usize);

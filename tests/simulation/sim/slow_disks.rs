@@ -26,9 +26,14 @@ fn clients_go_on_while_disks_are_slow() {
         let mut world = World::with(3 * case as u64, |swarm| {
             let mut swarm = swarm.without_faults();
             // With this duration, reads may be as stale as in production.
-            (swarm.voters, swarm.has_tenants, swarm.chaos_ms) = (3, false, SLOW_US / 1000);
-            (swarm.clients.count, swarm.clients.think_us, swarm.clients.moves) = (6, 100_000, 0);
-            (swarm.clients.first_client_interval, swarm.clients.timeout_ms) = (1, 30_000);
+            swarm.voters = 3;
+            swarm.has_tenants = false;
+            swarm.chaos_ms = SLOW_US / 1000;
+            swarm.clients.count = 6;
+            swarm.clients.think_us = 100_000;
+            swarm.clients.moves = 0;
+            swarm.clients.first_client_interval = 1;
+            swarm.clients.timeout_ms = 30_000;
             swarm
         });
         world.advance_by(START_US);
@@ -38,7 +43,8 @@ fn clients_go_on_while_disks_are_slow() {
         let followers = world.ids().into_iter().filter(|id| *id != leader);
         let slowed: Vec<Id> = followers.chain([leader]).take(slow).collect();
         slowed.iter().for_each(|id| world.server(*id).sync_us = sync_us);
-        let (changes, acknowledged) = (leader_changes(&world), world.checker.writes.acknowledged);
+        let changes = leader_changes(&world);
+        let acknowledged = world.checker.writes.acknowledged;
         world.advance_by(SLOW_US);
         let written = world.checker.writes.acknowledged - acknowledged;
         let name = format!("{slow} disks of 3 need {} ms", sync_us / 1000);

@@ -244,7 +244,8 @@ impl Swarm {
         if self.has_small_disks {
             self.disk.capacity_bytes = pick(rng, &[3 << 20, 4 << 20]);
             // The state stays below a fifth of the disk, as `docs/operating/disks.md` demands. The log does not.
-            (self.clients.value_bytes, self.clients.kept_bytes) = (15_000, 10);
+            self.clients.value_bytes = 15_000;
+            self.clients.kept_bytes = 10;
             // Only a full disk leads to a snapshot, and no restore makes the state larger.
             self.snapshot_records = 100_000;
             self.restores.every_ms = 0;
@@ -300,18 +301,24 @@ impl Swarm {
         if rng.below(3) > 0 {
             return Swarm { check_pause_ms: u32::MAX.into(), ..self };
         }
-        (self.hash_salt, self.check_pause_ms) = (rng.next_u64(), pick(rng, &[100, 1_000, limits::CHECK_PAUSE_MS]));
+        self.hash_salt = rng.next_u64();
+        self.check_pause_ms = pick(rng, &[100, 1_000, limits::CHECK_PAUSE_MS]);
         self.flip_every_ms = pick(rng, &[0, 300, 300, 2_000]);
         match rng.below(3) {
             // A snapshot hands such a flip on, after which no server can tell. So these runs have no cause for one.
             0 if !self.has_small_disks => {
-                (self.flips_in_digest, self.snapshot_records, self.disk.overcommitted) = (true, 100_000, 0);
-                (self.fill_every_ms, self.damage_every_ms, self.restores.every_ms) = (0, 0, 0);
+                self.flips_in_digest = true;
+                self.snapshot_records = 100_000;
+                self.disk.overcommitted = 0;
+                self.fill_every_ms = 0;
+                self.damage_every_ms = 0;
+                self.restores.every_ms = 0;
             }
             // The members stay the same, so that the foreign server knows a quorum of them.
             1 if !self.has_small_disks => {
                 self.foreign_every_ms = pick(rng, &[1_000, 3_000]);
-                (self.administration.newcomers, self.administration.transfers) = (0, 1_000_000);
+                self.administration.newcomers = 0;
+                self.administration.transfers = 1_000_000;
             }
             _ => {}
         }
@@ -405,7 +412,8 @@ fn draw_window(rng: &mut Rng) -> Limits {
 
 impl ClientSwarm {
     fn draw(rng: &mut Rng) -> ClientSwarm {
-        let (count, outstanding) = (1 + rng.below(6) as usize, pick(rng, &[1, 4, 32]) as usize);
+        let count = 1 + rng.below(6) as usize;
+        let outstanding = pick(rng, &[1, 4, 32]) as usize;
         let value_bytes = pick(rng, &[10, 300, 5_000]);
         ClientSwarm {
             count,

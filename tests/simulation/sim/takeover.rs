@@ -79,9 +79,15 @@ struct Scenario {
 impl Scenario {
     fn new(seed: u64) -> Scenario {
         let world = World::with(seed, |mut swarm| {
-            (swarm.follows_zookeeper, swarm.clients.count, swarm.client_links.cut_every_ms) = (true, 0, 0);
-            (swarm.restores.every_ms, swarm.administration.every_ms, swarm.administration.newcomers) = (0, 0, 0);
-            (swarm.has_tenants, swarm.has_small_disks, swarm.disk.capacity_bytes) = (false, false, u64::MAX);
+            swarm.follows_zookeeper = true;
+            swarm.clients.count = 0;
+            swarm.client_links.cut_every_ms = 0;
+            swarm.restores.every_ms = 0;
+            swarm.administration.every_ms = 0;
+            swarm.administration.newcomers = 0;
+            swarm.has_tenants = false;
+            swarm.has_small_disks = false;
+            swarm.disk.capacity_bytes = u64::MAX;
             swarm
         });
         let mut rng = Rng::new(seed.rotate_left(12));
@@ -130,7 +136,8 @@ impl Scenario {
     fn step(&mut self) {
         self.world.advance_by(1 + self.rng.below(STEP_US_MAX));
         for id in self.world.ids() {
-            let (server, runtime) = (&self.world.servers[id.0], &mut self.runtimes[id.0]);
+            let server = &self.world.servers[id.0];
+            let runtime = &mut self.runtimes[id.0];
             if server.process.is_none() || server.incarnation != runtime.incarnation {
                 *runtime = Runtime::new(server.incarnation);
             }
@@ -207,7 +214,8 @@ impl Scenario {
             (Phase::Leading, 0..2) => return self.zookeeper_runs = false,
             (Phase::Leading, _) => TakeoverRequest::Back,
             (Phase::Returning, 0) if !self.zookeeper_is_current => {
-                (self.zookeeper.epoch, self.zookeeper_runs) = (self.zookeeper.epoch.next(), true);
+                self.zookeeper.epoch = self.zookeeper.epoch.next();
+                self.zookeeper_runs = true;
                 return self.world.count("old data started");
             }
             (Phase::Returning, 1..3) if !self.zookeeper_is_current => return self.start_with_export(),
@@ -226,7 +234,8 @@ impl Scenario {
     fn confirm_late(&mut self) {
         let Some(closing) = self.past_closing.filter(|_| self.has_late_confirmations) else { return };
         self.late_confirmation.take_if(|call| call.poll(&mut self.world).is_some());
-        let (server, receiver) = (self.random_server().server_id(), self.random_server());
+        let server = self.random_server().server_id();
+        let receiver = self.random_server();
         if self.late_confirmation.is_none() && self.world.is_running(receiver) && self.rng.below(10) == 0 {
             let confirmation = Update::Takeover(TakeoverStep::CloseRelays { server, closing });
             self.late_confirmation =
@@ -239,7 +248,8 @@ impl Scenario {
         let is_returning = |tree: &&Tree| tree.takeover().is_some_and(|takeover| takeover.since == self.phase.1);
         let Some(tree) = self.latest().filter(is_returning) else { return };
         self.zookeeper = ZooKeeper::from_export(tree, self.paths.iter().cloned(), self.phase.1);
-        (self.zookeeper_runs, self.zookeeper_is_current) = (true, true);
+        self.zookeeper_runs = true;
+        self.zookeeper_is_current = true;
     }
 
     fn random_server(&mut self) -> Id {
@@ -314,7 +324,8 @@ fn takeovers_survive_random_faults() {
         return;
     }
     let seeds = number_from_env("QUORATE_SIM_SEEDS").unwrap_or(SEEDS * report::scale() as u64);
-    let (mut counts, mut failed) = (BTreeMap::<&str, u64>::new(), Vec::new());
+    let mut counts = BTreeMap::<&str, u64>::new();
+    let mut failed = Vec::new();
     for seed in 0..seeds {
         match run(seed) {
             Ok(counted) => REQUIRED_EVENTS

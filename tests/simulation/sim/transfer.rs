@@ -42,7 +42,8 @@ impl World {
 
     /// The next step of a transfer.
     pub(crate) fn transfer(&mut self, mut transfer: Transfer) {
-        let (connection, learner) = (transfer.connection, transfer.learner);
+        let connection = transfer.connection;
+        let learner = transfer.learner;
         let Some((learner_end, leader_end)) = self.network.ends(connection) else { return self.end_transfer(transfer) };
         let leader_connection = leader_end.connection;
         if !learner_end.is_open {
@@ -118,14 +119,16 @@ impl World {
         process.snapshot_slot = SnapshotSlot::Received(transfer.connection);
         process.log.set_received(received.info.clone());
         process.snapshots.set_received(received.info);
-        let (connection, base) = (transfer.connection, received.base);
+        let connection = transfer.connection;
+        let base = received.base;
         process.arrivals.push_peer_event(Input::SnapshotReceived { connection, base });
         self.wake(transfer.learner);
         Some(Progress::Finished)
     }
 
     fn fail_transfer(&mut self, transfer: Transfer) {
-        let (learner, connection) = (transfer.learner, transfer.connection);
+        let learner = transfer.learner;
+        let connection = transfer.connection;
         self.count("transfers failed");
         self.end_transfer(transfer);
         self.push_peer_input(learner, quorate_zab::Input::SnapshotFailed(connection));

@@ -44,8 +44,12 @@ impl<'a> Surroundings<'a> {
         network: &'a mut Network,
         ended: &'a mut BTreeSet<OutboxId>,
     ) -> Surroundings<'a> {
-        let (transfers_ended, readers, call_replies) = (Vec::new(), Vec::new(), Vec::new());
-        let (oldest_undrained_ms, requests, installs_snapshot) = (None, 0, false);
+        let transfers_ended = Vec::new();
+        let readers = Vec::new();
+        let call_replies = Vec::new();
+        let oldest_undrained_ms = None;
+        let requests = 0;
+        let installs_snapshot = false;
         Surroundings {
             id,
             checker,
@@ -207,7 +211,8 @@ impl World {
         let process = self.servers[id.0].process.as_mut().expect("only running servers have turns");
         let Process { arrivals, api, .. } = process;
         api.read_sockets();
-        (process.is_turn_due, api.now_ms) = (false, now.monotonic_ms);
+        process.is_turn_due = false;
+        api.now_ms = now.monotonic_ms;
         Drained {
             disk: arrivals.disk.drain(take(arrivals.disk.len())).collect(),
             peers: arrivals.peers.drain(take(arrivals.peers.len())).collect(),

@@ -186,7 +186,9 @@ impl Client {
 
     /// The next request needs a new connection, and a new session.
     fn start_over(&mut self) {
-        (self.is_connected, self.session, self.has_bound_session) = (false, None, false);
+        self.is_connected = false;
+        self.session = None;
+        self.has_bound_session = false;
     }
 
     /// Translates a delivery as the client's API does.

@@ -52,7 +52,8 @@ impl ClientGroup {
 
     /// The clients read the responses to all requests of the round.
     pub(super) fn end_round(&mut self, server: &mut StandaloneServer) {
-        (self.is_pipelining, self.is_waiting) = (false, false);
+        self.is_pipelining = false;
+        self.is_waiting = false;
         self.clients.iter_mut().for_each(|client| client.read(server, &mut self.view));
     }
 }

@@ -45,7 +45,8 @@ impl Operator {
                     Update::Tenant(self.suspension(true))
                 }
                 4 => {
-                    let (tenant, subject) = (Some(self.tenant.clone()), Some("local/alice".to_owned()));
+                    let tenant = Some(self.tenant.clone());
+                    let subject = Some("local/alice".to_owned());
                     Update::Tenant(TenantChange::Revoke { tenant, subject })
                 }
                 5 | 6 if self.is_short_lived => {
@@ -67,13 +68,17 @@ impl Operator {
     }
 
     fn suspension(&self, is_suspended: bool) -> TenantChange {
-        let (name, suspended) = (self.tenant.clone(), Some(is_suspended));
+        let name = self.tenant.clone();
+        let suspended = Some(is_suspended);
         TenantChange::Update { name, limits: None, suspended, if_mzxid: None }
     }
 
     fn new_limits(&mut self) -> TenantChange {
         let mut limit = |max| if self.rng.coin() { Some(1 + self.rng.below(max)) } else { None };
-        let (znodes, bytes, sessions, watches) = (limit(30), limit(200), limit(4), limit(8));
+        let znodes = limit(30);
+        let bytes = limit(200);
+        let sessions = limit(4);
+        let watches = limit(8);
         let limits = TenantLimits { znodes, bytes, sessions, watches, ..TenantLimits::default() };
         TenantChange::Update { name: self.tenant.clone(), limits: Some(limits.into()), suspended: None, if_mzxid: None }
     }
@@ -82,7 +87,8 @@ impl Operator {
     fn change_znode(&mut self, server: &mut StandaloneServer) {
         let caller = Caller { tenant: Some(self.tenant.clone()), ..Caller::server() };
         let path = Path::new("/a").unwrap().within(self.tenant.root()).unwrap();
-        let (data, create) = (Some(Bytes::from_static(b"operator")), Some(Acl::OPEN.entries()));
+        let data = Some(Bytes::from_static(b"operator"));
+        let create = Some(Acl::OPEN.entries());
         let write = WriteOp::SetData { path, data, precondition: Precondition::None, create };
         self.send(caller, Update::Write(write), server);
     }

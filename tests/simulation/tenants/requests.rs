@@ -92,7 +92,8 @@ impl Client {
         let session = self.session.filter(|_| rng.below(4) > 0);
         let has_id = changes_znodes(&op) && rng.coin();
         self.last_sequence += u64::from(has_id);
-        let (client, sequence) = (u128::from(self.index), self.last_sequence);
+        let client = u128::from(self.index);
+        let sequence = self.last_sequence;
         let id = RequestId { client, sequence, acknowledged_through: sequence.saturating_sub(3) };
         Draft { request_id: has_id.then_some(id), ..Draft::new(op, session) }
     }
@@ -102,7 +103,8 @@ impl Client {
             0..32 => Update::Write(self.draw_write(rng)).into(),
             32..36 => match &self.created {
                 Some((path, mzxid)) => {
-                    let (data, precondition) = (draw_data(rng), Precondition::Mzxid(*mzxid));
+                    let data = draw_data(rng);
+                    let precondition = Precondition::Mzxid(*mzxid);
                     WriteOp::SetData { path: path.clone(), data, precondition, create: None }.into()
                 }
                 None => LocalOp::Sync.into(),
@@ -113,7 +115,9 @@ impl Client {
             64..67 => LocalOp::MultiRead((0..3).map(|_| self.draw_read(rng)).collect::<Vec<_>>().into()).into(),
             67..84 => LocalOp::Watch(self.draw_watch(rng)).into(),
             84..88 => {
-                let (path, with_data, depth_max) = (self.draw_path(rng), rng.coin(), pick(&[1, u32::MAX], rng));
+                let path = self.draw_path(rng);
+                let with_data = rng.coin();
+                let depth_max = pick(&[1, u32::MAX], rng);
                 let text = pick(&[None, None, Some("a"), Some("shop")], rng);
                 let search = text.map(|text| Box::new(Search::new(text, SearchTarget::Both, false)));
                 LocalOp::StreamTree(StreamTree { path, with_data, depth_max, search, at: None }).into()
@@ -122,7 +126,8 @@ impl Client {
             92 => LocalOp::Tenants(TenantQuery::Own).into(),
             93 => LocalOp::Size(quorate_types::SizeQuery { path: self.draw_path(rng), limit: 2 }).into(),
             drawn @ 94..96 => {
-                let (path, recursive) = (self.draw_path(rng), drawn == 95);
+                let path = self.draw_path(rng);
+                let recursive = drawn == 95;
                 LocalOp::History(HistoryQuery { path, recursive, before: (Zxid(u64::MAX), 0), limit: 1 }).into()
             }
             96 => LeaderOp::Sessions(SessionQuery::Page { after: SessionId::NONE, limit: 100 }).into(),
@@ -140,7 +145,8 @@ impl Client {
     }
 
     fn draw_write(&self, rng: &mut Rng) -> WriteOp {
-        let (path, data) = (self.draw_path(rng), draw_data(rng));
+        let path = self.draw_path(rng);
+        let data = draw_data(rng);
         let precondition =
             if rng.below(6) == 0 { Precondition::Version(rng.below(3) as i32) } else { Precondition::None };
         match rng.below(16) {
@@ -159,7 +165,8 @@ impl Client {
             0 | 1 => ReadOp::Get { path },
             2 => ReadOp::Exists { path },
             3 => {
-                let (after, limit) = (String::new(), rng.below(3) as u32);
+                let after = String::new();
+                let limit = rng.below(3) as u32;
                 ReadOp::Children { path, after, limit, with_stat: true, with_data: rng.coin() }
             }
             4 => ReadOp::ChildNames { path },
@@ -181,8 +188,13 @@ impl Client {
             }
             _ => {
                 let mut paths = || -> Vec<Path> { (0..rng.below(3)).map(|_| self.draw_path(rng)).collect() };
-                let (data, exists, children, persistent, recursive) = (paths(), paths(), paths(), paths(), paths());
-                let (since, checks_acls) = (self.seen, rng.coin());
+                let data = paths();
+                let exists = paths();
+                let children = paths();
+                let persistent = paths();
+                let recursive = paths();
+                let since = self.seen;
+                let checks_acls = rng.coin();
                 WatchOp::Restore(Box::new(PreviousWatches {
                     since,
                     data,

@@ -122,7 +122,8 @@ struct IdPairs(BTreeMap<u64, u64>);
 
 impl IdPairs {
     fn match_lines(&mut self, shared: &str, alone: &str) -> bool {
-        let ((shared_text, shared_ids), (alone_text, alone_ids)) = (split_ids(shared), split_ids(alone));
+        let (shared_text, shared_ids) = split_ids(shared);
+        let (alone_text, alone_ids) = split_ids(alone);
         shared_text == alone_text
             && shared_ids.into_iter().zip(alone_ids).all(|(shared, alone)| self.add(shared, alone))
     }
@@ -140,7 +141,9 @@ impl IdPairs {
 
 /// Replaces the zxids and session ids in a line by `#`, and returns them.
 fn split_ids(line: &str) -> (String, Vec<u64>) {
-    let (mut text, mut ids, mut rest) = (String::with_capacity(line.len()), Vec::new(), line);
+    let mut text = String::with_capacity(line.len());
+    let mut ids = Vec::new();
+    let mut rest = line;
     while let Some(at) = rest.find(['(', '0']) {
         text.push_str(&rest[..at]);
         rest = &rest[at..];

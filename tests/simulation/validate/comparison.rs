@@ -95,7 +95,8 @@ impl ModelComparison {
                 None => Ok(()),
             },
             Step::Read { session, user, op } => {
-                let (op, session) = (self.resolve_read(op), self.resolve_session(*session));
+                let op = self.resolve_read(op);
+                let session = self.resolve_session(*session);
                 self.read(&op, &user.caller(), session)
             }
             Step::Open { timeout_ms } => {
@@ -134,7 +135,9 @@ impl ModelComparison {
         while self.tree.must_wait(&op) {
             self.apply()?;
         }
-        let (zxid, wall_ms, new_session) = (self.next_zxid, self.wall_ms, self.sessions.first().copied());
+        let zxid = self.next_zxid;
+        let wall_ms = self.wall_ms;
+        let new_session = self.sessions.first().copied();
         let new_session = new_session.unwrap_or_default();
         let request = UpdateRequest { op, caller, session, request_id, zxid, wall_ms, new_session };
         if request_id.is_some() {
@@ -237,14 +240,16 @@ impl ModelComparison {
                 WriteOp::Check { path, precondition: if not_exists { Precondition::NotExists } else { precondition } }
             }
             step::WriteStep::Quota { top, limits } => {
-                let (top, name) = (self.resolve_path(&top), limits.map_or("zookeeper_stats", |_| "zookeeper_limits"));
+                let top = self.resolve_path(&top);
+                let name = limits.map_or("zookeeper_stats", |_| "zookeeper_limits");
                 let path = format!("/zookeeper/quota{}/{name}", if top.is_root() { "" } else { top.as_str() });
                 let path = Path::new(path).expect("generated paths are short");
                 let data = Some(Bytes::from_static(limits.unwrap_or_default().as_bytes()));
                 if self.model.znodes().contains_key(path.as_str()) {
                     return WriteOp::SetData { path, data, precondition: Precondition::None, create: None };
                 }
-                let (acl, mode) = (step::TestAcl::Open.entries(), CreateMode::Persistent);
+                let acl = step::TestAcl::Open.entries();
+                let mode = CreateMode::Persistent;
                 WriteOp::Create { path, data, acl, mode, parents: true }
             }
         }
@@ -284,7 +289,8 @@ impl ModelComparison {
             ReadStep::Exists(path) => ReadOp::Exists { path: self.resolve_path(path) },
             ReadStep::Children { path, after, limit, with_stat, with_data } => {
                 let after = after.as_ref().map(|after| self.resolve_path(after).name().to_owned()).unwrap_or_default();
-                let (path, limit) = (self.resolve_path(path), *limit);
+                let path = self.resolve_path(path);
+                let limit = *limit;
                 ReadOp::Children { path, after, limit, with_stat: *with_stat, with_data: *with_data }
             }
             ReadStep::ChildNames(path) => ReadOp::ChildNames { path: self.resolve_path(path) },

@@ -178,7 +178,8 @@ fn search_stops_at_its_step_limit() {
 #[test]
 fn long_history_needs_few_steps_per_operation() {
     const CLIENTS: u64 = 8;
-    let (mut history, mut znode) = (Vec::new(), Znode::default());
+    let mut history = Vec::new();
+    let mut znode = Znode::default();
     for number in 0..4_000 {
         let action = match number % 5 {
             0 => create(number),
@@ -189,7 +190,8 @@ fn long_history_needs_few_steps_per_operation() {
         let (after, outcome) = znode.after(action);
         // Each operation takes effect halfway between its call and its return. Up to `CLIENTS` operations overlap.
         let moment = 2 * CLIENTS * number;
-        let (called, at) = (moment.saturating_sub(CLIENTS * CLIENTS), moment + CLIENTS * CLIENTS - 1);
+        let called = moment.saturating_sub(CLIENTS * CLIENTS);
+        let at = moment + CLIENTS * CLIENTS - 1;
         history.push(match number % 97 {
             96 => unanswered(called, Some(at), action),
             _ => answered(called, at, action, outcome),
@@ -231,8 +233,8 @@ fn any_history() -> impl Strategy<Value = Vec<Operation>> {
                 let (next, outcome) = znode.after(action);
                 // All moments differ: modulo `2 * RANDOM_MAX`, a call is `2 * number` and a return `2 * number + 1`.
                 let moment = |at: u64| at * 2 * RANDOM_MAX as u64 + 2 * number as u64;
-                let (called, at) =
-                    (moment(10 + 2 * number as u64 - before), moment(10 + 2 * number as u64 + after) + 1);
+                let called = moment(10 + 2 * number as u64 - before);
+                let at = moment(10 + 2 * number as u64 + after) + 1;
                 // The operations of variant 3 never take effect.
                 if variant != 3 {
                     znode = next;

@@ -103,11 +103,13 @@ impl TreeUnderTest {
         }
         for (text, znode) in model.znodes() {
             let path = Path::new(text.as_str()).expect("a znode has a valid path");
-            let (stat, expected) = (tree.stat(text), model.stat(text));
+            let stat = tree.stat(text);
+            let expected = model.stat(text);
             if stat != Some(expected) {
                 return Err(format!("the stat of {text} is {stat:?}, in the model {expected:?}"));
             }
-            let (data, acl) = (tree.data(&path), tree.acl(text));
+            let data = tree.data(&path);
+            let acl = tree.acl(text);
             if data.as_ref() != Some(&znode.data) {
                 return Err(format!("the data of {text} is {data:?}, in the model {:?}", znode.data));
             }
@@ -121,7 +123,8 @@ impl TreeUnderTest {
             return Err(format!("the open sessions are {sessions:?}, in the model {expected:?}"));
         }
         for session in sessions {
-            let (owned, expected) = (tree.ephemerals(session), model.ephemerals(session));
+            let owned = tree.ephemerals(session);
+            let expected = model.ephemerals(session);
             if owned != expected {
                 return Err(format!("{session} owns {owned:?}, in the model {expected:?}"));
             }

@@ -43,7 +43,8 @@ pub fn interim_acl(old: &Acl, new: &Acl, own: &[Identity], replaces: bool) -> Op
     let may_lose_own = names_caller || old.0.iter().filter(reads).any(|it| may_be_own(it) && admits(new, it));
     let is_only_own =
         |it: &AclEntry| own.iter().any(|own| is_personal(own) && own.scheme == it.scheme && own.id == it.id);
-    let (mut acl, mut lost) = (old.clone(), Vec::new());
+    let mut acl = old.clone();
+    let mut lost = Vec::new();
     for entry in &mut acl.0 {
         if reads(&&*entry) && !admits(new, entry) && !is_only_own(entry) && (may_lose_own || !may_be_own(entry)) {
             entry.perms.0 &= !Perms::READ.0;
@@ -79,7 +80,8 @@ pub(crate) async fn set_in_order(
     replaces: bool,
 ) -> Result<Vec<(usize, Result<Stat, Error>)>, Error> {
     let set = |at: usize, acl: &Acl, version: i32| {
-        let (znode, call) = (changes[at].0, client.set_acl(&changes[at].0.path, only_for_top(acl.clone())));
+        let znode = changes[at].0;
+        let call = client.set_acl(&changes[at].0.path, only_for_top(acl.clone()));
         if znode.stat.aversion == ANY_VERSION { call } else { call.aversion(version) }
     };
     let mut versions: Vec<i32> = changes.iter().map(|(znode, _)| znode.stat.aversion).collect();
@@ -107,7 +109,8 @@ pub(crate) async fn set_in_order(
     let own = client.who_am_i().await?.identities;
     let parents = lineages_of(changes.iter().filter_map(|(znode, _)| parent_of(&znode.path)));
     let progress = progress_bar(changes.len()).with_finish(ProgressFinish::AndClear);
-    let (has_failed, mut results) = (Cell::new(false), Vec::new());
+    let has_failed = Cell::new(false);
+    let mut results = Vec::new();
     // Each level waits for the one before it, because a broken connection can reorder concurrent requests.
     let levels = || order.chunk_by(|one, other| depth(one) == depth(other));
     for (level, is_interim) in levels().map(|level| (level, true)).chain(levels().rev().map(|level| (level, false))) {

@@ -22,7 +22,9 @@ impl Znode {
     pub(crate) fn limit(&self, acl: &Acl) -> Acl {
         let mut acl = acl.clone();
         if self.stat.is_ephemeral() && self.acl.0.iter().all(|entry| Perms::READ.contains(entry.perms)) {
-            acl.0.iter_mut().for_each(|entry| entry.perms.0 &= Perms::READ.0);
+            for entry in &mut acl.0 {
+                entry.perms.0 &= Perms::READ.0;
+            }
         }
         acl
     }
@@ -95,8 +97,11 @@ pub(crate) async fn borders_among(client: &Client, unreadable: &BTreeSet<String>
 
 /// The paths of the children that a stream of a tree has left out.
 async fn hidden_children(client: &Client, nodes: &[TreeNode]) -> Result<Vec<String>, Error> {
-    let (mut returned, mut hidden) = (HashMap::<&str, u32>::new(), Vec::new());
-    nodes.iter().filter_map(|node| parent_of(&node.path)).for_each(|parent| *returned.entry(parent).or_default() += 1);
+    let mut returned = HashMap::<&str, u32>::new();
+    let mut hidden = Vec::new();
+    for parent in nodes.iter().filter_map(|node| parent_of(&node.path)) {
+        *returned.entry(parent).or_default() += 1;
+    }
     for parent in nodes.iter().filter(|node| node.stat.num_children > *returned.get(&*node.path).unwrap_or(&0)) {
         let mut after = Some(String::new());
         while let Some(name) = after {
@@ -106,7 +111,7 @@ async fn hidden_children(client: &Client, nodes: &[TreeNode]) -> Result<Vec<Stri
             };
             let children = page.children.iter().filter(|child| child.stat.is_none());
             hidden.extend(children.map(|child| format!("{}/{}", parent.path.trim_end_matches('/'), child.name)));
-            after = page.children.last().filter(|_| page.more).map(|child| child.name.clone());
+            after = if page.more { page.children.last().map(|child| child.name.clone()) } else { None };
         }
     }
     Ok(hidden)

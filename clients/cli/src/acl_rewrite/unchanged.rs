@@ -75,7 +75,9 @@ pub(crate) fn print_list(message: &str, lines: &BTreeSet<String>) {
     if !lines.is_empty() {
         print_message(format_args!("{message}:"));
     }
-    lines.iter().take(NAMED_MAX).for_each(|line| print_message(format_args!("  {}", crate::escape_line(line))));
+    for line in lines.iter().take(NAMED_MAX) {
+        print_message(format_args!("  {}", crate::escape_line(line)));
+    }
     if lines.len() > NAMED_MAX {
         print_message(format_args!("  and {} more", lines.len() - NAMED_MAX));
     }

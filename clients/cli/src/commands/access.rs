@@ -149,7 +149,8 @@ impl Add {
 impl Remove {
     async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
         let Remove { path, identity, dry_run, .. } = &self;
-        let (subtree, issuers) = (Subtree::read(client, path).await?, Issuers::read(client).await?);
+        let subtree = Subtree::read(client, path).await?;
+        let issuers = Issuers::read(client).await?;
         let is_named =
             |id| subtree.znodes.iter().flat_map(|znode| &znode.acl.0).any(|entry| names(entry, &identity.scheme, id));
         if let Some((id, perms)) = identity.id.rsplit_once(':')
@@ -194,7 +195,8 @@ impl Remove {
         // An entry without permissions is that of a reader whom an interrupted command has locked out.
         let had =
             |entry: &AclEntry| if entry.perms.0 == 0 && !znode.stat.is_ephemeral() { Perms::READ } else { entry.perms };
-        let (rest, perms) = (Acl(rest), removed.iter().fold(Perms::default(), |perms, entry| perms | had(entry)));
+        let rest = Acl(rest);
+        let perms = removed.iter().fold(Perms::default(), |perms, entry| perms | had(entry));
         let is_orphan = |acl: &Acl| {
             for_descendants(acl).0.is_empty() || perms.contains(Perms::ADMIN) && !issuers.can_administer(acl)
         };
@@ -224,7 +226,11 @@ fn print_results(path: &str, rewrite: &AclRewrite, is_settled: bool, printer: &m
     if printer.is_json() {
         return printer.json(&RewriteDocument { path, changed, unchanged, dry_run: *dry_run });
     }
-    changed.iter().filter(|_| *dry_run).try_for_each(|path| printer.line(path))?;
+    if *dry_run {
+        for path in changed {
+            printer.line(path)?;
+        }
+    }
     printer.flush()?;
     unchanged.print();
     let znodes = count_of(changed.len() as u64, "znode");

@@ -166,7 +166,9 @@ impl SetAcl {
             true => self.set_recursively(client, printer).await?,
             false => self.set_one(client, printer).await?,
         }
-        warning.into_iter().for_each(print_message);
+        if let Some(warning) = warning {
+            print_message(warning);
+        }
         Ok(())
     }
 
@@ -205,9 +207,13 @@ impl SetAcl {
         let is_of_servers = |path: &str| spans_servers && lineage_of(path).any(|above| above == SERVERS);
         let mut skipped = BTreeSet::new();
         znodes.retain(|it| !unreadable.contains(&it.path) && (it.path == self.path || !belongs_to_servers(it)));
-        znodes.iter_mut().for_each(|znode| znode.stat.aversion = ANY_VERSION);
+        for znode in &mut znodes {
+            znode.stat.aversion = ANY_VERSION;
+        }
         let changes: Vec<_> = znodes.iter().map(|znode| (znode, self.acl.clone())).collect();
-        let (mut counts, mut first_failure, replaces) = (SetCounts::default(), None, true);
+        let mut counts = SetCounts::default();
+        let mut first_failure = None;
+        let replaces = true;
         for (at, result) in set_in_order(client, &changes, replaces).await? {
             let path = &znodes[at].path;
             match result {

@@ -129,7 +129,8 @@ impl Bench {
     /// Measures until the end of the duration or an interruption.
     async fn measure(&self, clients: &[Client], paths: &[String], value: &Bytes, signals: &mut Signals) -> Measurement {
         let tally = RefCell::new(Tally::default());
-        let (started_at, cpu_time_before) = (Instant::now(), cpu_time());
+        let started_at = Instant::now();
+        let cpu_time_before = cpu_time();
         let end = started_at + self.duration;
         let callers = clients.iter().flat_map(|client| (0..self.callers).map(move |_| client)).enumerate();
         let calls = join_all(callers.map(|(number, client)| {

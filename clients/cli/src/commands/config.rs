@@ -55,7 +55,10 @@ impl Config {
         let znode = if reads_znode { Some(client.exists(ZNODE).await?) } else { None };
         self.print_members(client, printer).await?;
         let Some(znode) = znode else { return Ok(0) };
-        if let Some(stat) = znode.stat.filter(|_| self.stat && !printer.is_json()) {
+        if let Some(stat) = znode.stat
+            && self.stat
+            && !printer.is_json()
+        {
             printer.bytes(text::stat_block(&stat).as_bytes())?;
         }
         Ok(znode.zxid)

@@ -56,11 +56,16 @@ fn table(top: &str, SubtreeSize { total, biggest, .. }: &SubtreeSize) -> Table {
     table.load_style(presets::NOTHING).set_header(["memory", "share", "data", "znodes", "path", "mostly in"]);
     let mut add = |size: &Size, path: &str, mostly_in: &str| {
         let share = format!("{:.0} %", 100.0 * size.memory_bytes as f64 / total.memory_bytes as f64);
-        let (memory, data) = (size::format(size.memory_bytes), size::format(size.data_bytes));
+        let memory = size::format(size.memory_bytes);
+        let data = size::format(size.data_bytes);
         table.add_row([&memory, &share, &data, &size.znodes.to_string(), path, mostly_in]);
     };
     add(total, top, "");
-    biggest.iter().for_each(|child| add(&child.size, &child.path, child.mostly_in.as_deref().unwrap_or_default()));
-    table.column_iter_mut().take(4).for_each(|column| column.set_cell_alignment(CellAlignment::Right));
+    for child in biggest {
+        add(&child.size, &child.path, child.mostly_in.as_deref().unwrap_or_default());
+    }
+    for column in table.column_iter_mut().take(4) {
+        column.set_cell_alignment(CellAlignment::Right);
+    }
     table
 }

@@ -157,7 +157,7 @@ impl ImportedZnode {
             return Err(format!("`{path}` is not a path: a path begins with `/`"));
         }
         let with_path = |error: Error| format!("{path}: {}", error.message());
-        let ttl_ms = attributes.ttl_ms.filter(|_| attributes.mode == Mode::Ttl);
+        let ttl_ms = if attributes.mode == Mode::Ttl { attributes.ttl_ms } else { None };
         if ttl_ms != attributes.ttl_ms {
             let path = crate::escape_line(&path);
             print_message(format_args!(r#"warning: {path} will not expire: `ttl_ms` needs "mode": "ttl""#));
@@ -189,7 +189,7 @@ impl ImportedZnode {
 
     pub(super) fn check_data(&self, limit: DataLimit<'_>) -> Result<(), String> {
         // Ephemeral znodes are not imported.
-        let data = self.data.as_ref().filter(|_| !self.mode.is_ephemeral());
+        let data = if self.mode.is_ephemeral() { None } else { self.data.as_ref() };
         check_data_size(&self.path, data.map_or(0, Bytes::len), limit)
     }
 }
@@ -230,7 +230,8 @@ pub(super) fn check_end(end: Option<End>, znodes: usize) -> Result<(), String> {
     match end {
         Some(end) if end.znodes == znodes as u64 => Ok(()),
         Some(end) => {
-            let (found, expected) = (count_of(znodes as u64, "znode"), end.znodes);
+            let found = count_of(znodes as u64, "znode");
+            let expected = end.znodes;
             Err(format!("it has {found} instead of {expected}: if that is intended, correct the number at its end"))
         }
         None => Err("it is cut off: its end is missing".to_owned()),

@@ -37,7 +37,8 @@ struct FirstLine {
 /// with too much data, so the memory holds only what the servers can store.
 pub(super) fn read(input: impl Read, limit: DataLimit<'_>) -> Result<Contents, String> {
     let unreadable = |error| format!("cannot read the file: {error}");
-    let (mut input, mut first) = (Box::new(input) as Box<dyn Read + '_>, Vec::new());
+    let mut input = Box::new(input) as Box<dyn Read + '_>;
+    let mut first = Vec::new();
     input.by_ref().take(TAR_HEADER_BYTES).read_to_end(&mut first).map_err(unreadable)?;
     if first.starts_with(GZIP) {
         input = Box::new(MultiGzDecoder::new(Cursor::new(std::mem::take(&mut first)).chain(input)));
@@ -71,7 +72,8 @@ fn read_text(input: &mut JsonInput<'_>, limit: DataLimit<'_>) -> Result<Contents
         return Err(foreign(cause.unwrap_or_default()).into());
     }
     // The first object is the head, and in a JSON export also has the znodes.
-    let (mut head, mut nodes) = (Map::new(), None);
+    let mut head = Map::new();
+    let mut nodes = None;
     read_list(input, b'}', |input| {
         let key = input.value()?;
         let with_line = |text: String| format!("line {}: {text}", key.line());
@@ -93,7 +95,11 @@ fn read_text(input: &mut JsonInput<'_>, limit: DataLimit<'_>) -> Result<Contents
             }
             let value: Value = value.parse()?;
             // A later format may have other keys.
-            value.as_u64().filter(|_| name == "quorate_export").map_or(Ok(()), check_format)?;
+            if name == "quorate_export"
+                && let Some(format) = value.as_u64()
+            {
+                check_format(format)?;
+            }
             head.insert(name.clone(), value).is_some()
         };
         if is_repeated { Err(with_line(format!("`{name}` occurs twice")).into()) } else { Ok(()) }
@@ -127,7 +133,8 @@ fn read_list(
 
 /// Reads the znodes and the end of an NDJSON export.
 fn read_lines(input: &mut JsonInput<'_>, limit: DataLimit<'_>) -> Result<Vec<ImportedZnode>, ReadError> {
-    let (mut nodes, mut end) = (Vec::new(), None);
+    let mut nodes = Vec::new();
+    let mut end = None;
     while end.is_none()
         && let Some(line) = input.line()?
     {

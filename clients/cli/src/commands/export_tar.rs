@@ -148,7 +148,8 @@ pub(super) fn read(input: impl Read, limit: DataLimit<'_>) -> Result<Contents, S
     let entries = archive.entries().map_err(|error| format!("it is not an archive: {error}"))?;
     for entry in entries.raw(true) {
         let mut entry = entry.map_err(damaged)?;
-        let (entry_type, path) = (entry.header().entry_type(), entry.path_bytes().into_owned());
+        let entry_type = entry.header().entry_type();
+        let path = entry.path_bytes().into_owned();
         let name = String::from_utf8_lossy(reader.extensions.path.as_ref().unwrap_or(&path)).into_owned();
         let bytes = usize::try_from(entry.size()).unwrap_or(usize::MAX);
         if entry_type == EntryType::XHeader && bytes > EXTENSIONS_BYTES_MAX {
@@ -198,7 +199,8 @@ impl ArchiveReader {
         limit: DataLimit<'_>,
     ) -> Result<(), String> {
         if *entry_type == EntryType::XHeader {
-            (self.extensions, self.has_extensions) = (parse_extensions(&content)?, true);
+            self.extensions = parse_extensions(&content)?;
+            self.has_extensions = true;
             return Ok(());
         }
         let Extensions { path: long_path, attributes } = std::mem::take(&mut self.extensions);
@@ -241,7 +243,9 @@ impl ArchiveReader {
         limit: DataLimit<'_>,
     ) -> Result<(), String> {
         let directory = path.strip_suffix(DATA).and_then(|directory| directory.strip_suffix('/'));
-        if let Some(directory) = directory.filter(|_| !is_directory) {
+        if let Some(directory) = directory
+            && !is_directory
+        {
             let znode = znode_path(directory)?;
             let known = self.index_by_path.get(&znode).filter(|(_, is_directory)| *is_directory);
             let node = known.map(|(at, _)| &mut self.nodes[*at]);

@@ -109,11 +109,17 @@ impl Import {
             let progress = progress_bar(nodes.len());
             let mut results = Results { counts, ..Results::default() };
             let first = nodes.first().map(|node| node.path.clone());
-            importer.password.iter().for_each(|password| password.save());
+            if let Some(password) = &importer.password {
+                password.save();
+            }
             self.create_all(importer, nodes, &mut results, &progress).await;
             let has_finished_earlier = results.error.is_none() && !importer.leftovers.unfinished.is_empty();
-            let spent = importer.password.iter().filter(|password| password.is_new || has_finished_earlier);
-            spent.filter(|_| results.leaves_nothing_unfinished()).for_each(|password| password.discard());
+            if let Some(password) = &importer.password
+                && (password.is_new || has_finished_earlier)
+                && results.leaves_nothing_unfinished()
+            {
+                password.discard();
+            }
             progress.finish_and_clear();
             warn_if_any_open(client, first.as_deref().into_iter()).await;
             if let Some(error) = results.first_error() {
@@ -122,7 +128,7 @@ impl Import {
                     let _ = printer.json(&FailedImportDocument::new(&results));
                 } else {
                     print_message(describe_failure(&results, self.existing == Existing::Overwrite));
-                    let existing = error.path().filter(|_| error.reason() == Reason::NodeExists);
+                    let existing = if error.reason() == Reason::NodeExists { error.path() } else { None };
                     if let Some(advice) = existing.and_then(|path| self.advise_target(&top, path)) {
                         print_message(advice);
                     }
@@ -379,7 +385,8 @@ mod tests {
     #[test]
     fn root_counts_as_an_existing_znode_if_it_has_data() {
         let predict = |existing, data: Option<&'static str>, data_length| {
-            let (path, data) = ("/".to_owned(), data.map(Into::into));
+            let path = "/".to_owned();
+            let data = data.map(Into::into);
             let root = ImportedZnode { path, data, ..ImportedZnode::default() };
             let stat = Stat { data_length, ..Stat::default() };
             Import { file: PathBuf::new(), to: None, existing, inherit_acl: false, dry_run: true }

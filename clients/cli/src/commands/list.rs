@@ -87,12 +87,16 @@ impl List {
 
     async fn list_children(&self, client: &Client, printer: &mut Printer) -> Result<u64, Failure> {
         let mut page = client.children(&self.path).await?;
-        let (stat, zxid) = (page.stat, page.zxid);
+        let stat = page.stat;
+        let zxid = page.zxid;
         let mut names = Vec::new();
         loop {
             let more = page.more;
             names.extend(page.children.into_iter().map(|child| child.name));
-            let Some(last) = names.last().filter(|_| more) else { break };
+            if !more {
+                break;
+            }
+            let Some(last) = names.last() else { break };
             // A later page may show a later state than the first page, but never an earlier one.
             let cluster_id = client.last_header().map_or(0, |header| header.cluster_id);
             let options = CallOptions { min_zxid: Some(ZxidBound { cluster_id, zxid }), ..CallOptions::default() };

@@ -47,8 +47,8 @@ impl Members {
     ) -> Result<(), Failure> {
         let is_of_leader = |(members, _): &(MemberList, _)| members.told_by_id == members.leader_id;
         let mut answer = client.members().send_with_low_disks().await?;
-        for address in global.server.iter().filter(|_| global.server.len() > 1) {
-            if is_of_leader(&answer) {
+        for address in &global.server {
+            if is_of_leader(&answer) || global.server.len() == 1 {
                 break;
             }
             let other = Global { server: vec![address.clone()], ..global.clone() }.client()?;
@@ -197,7 +197,8 @@ mod tests {
     fn summary_names_the_reporting_server() {
         let mut members = MemberList { told_by_id: 1, leader_id: 1, quorum: 2, version: 7, ..MemberList::default() };
         assert_eq!(summary(&members), "server 1 leads; a quorum is 2 voters; configuration 0x7");
-        (members.leader_id, members.pending_version) = (0, Some(9));
+        members.leader_id = 0;
+        members.pending_version = Some(9);
         let expected = "no leader, as seen by server 1; a quorum is 2 voters; configuration 0x7; 0x9 is pending";
         assert_eq!(summary(&members), expected);
     }

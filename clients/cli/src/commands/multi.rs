@@ -76,19 +76,19 @@ impl Multi {
     /// Reads and parses the changes. If one is invalid, none is made.
     pub(crate) fn read(self) -> Result<Changes, Failure> {
         let reads_stdin = self.reads_stdin();
-        let lines = match self.file.as_deref().filter(|_| !reads_stdin) {
-            Some(file) => {
+        let lines = match self.file.as_deref() {
+            Some(file) if !reads_stdin => {
                 let name = file.display().to_string();
                 let read = fs::read(file).map_err(|error| Failure::io(&format!("cannot read {name}"), &error))?;
                 lines_of(&read, &name)?
             }
-            None if reads_stdin => {
+            _ if reads_stdin => {
                 let mut bytes = Vec::new();
                 let read = io::stdin().lock().read_to_end(&mut bytes);
                 read.map_err(|error| Failure::io("cannot read standard input", &error))?;
                 lines_of(&bytes, "standard input")?
             }
-            None => self.changes,
+            _ => self.changes,
         };
         let changes: Vec<Change> = lines.iter().map(|line| parse(line)).collect::<Result<_, _>>()?;
         if changes.is_empty() {
@@ -193,15 +193,16 @@ impl RequestedChange {
     }
 
     fn print(&self, result: &MultiResult, printer: &mut Printer) -> Result<(), Failure> {
-        let (op, path) = (self.op, self.path_in(result));
+        let op = self.op;
+        let path = self.path_in(result);
         printer.line(&match result {
             MultiResult::Updated(updated) => format!("{op} {path} version={}", updated.stat.version),
             MultiResult::AclSet(updated) => format!("{op} {path} aversion={}", updated.stat.aversion),
             MultiResult::Created(_) | MultiResult::Deleted(_) | MultiResult::Checked => format!("{op} {path}"),
         })?;
-        match stat(result).filter(|_| self.wants_stat) {
-            Some(stat) => printer.bytes(text::stat_block(stat).as_bytes()),
-            None => Ok(()),
+        match stat(result) {
+            Some(stat) if self.wants_stat => printer.bytes(text::stat_block(stat).as_bytes()),
+            _ => Ok(()),
         }
     }
 }

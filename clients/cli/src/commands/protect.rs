@@ -59,7 +59,8 @@ impl Protect {
         printer: &mut Printer,
         confirm: impl AsyncFnOnce(&str) -> Result<(), Failure>,
     ) -> Result<(), Failure> {
-        let (path, acl) = (&self.path, self.acl.clone().for_subtree());
+        let path = &self.path;
+        let acl = self.acl.clone().for_subtree();
         let own = client.who_am_i().await?.identities;
         let (widens, mut unchanged) = match Subtree::read(client, path).await {
             Err(error) if matches!(error.reason(), Reason::NoNode | Reason::NoAuth) => Default::default(),
@@ -70,7 +71,8 @@ impl Protect {
         if (widens || locks_out) && is_attended && !self.yes {
             confirm(&format!("protecting {path} with this ACL")).await?;
         }
-        let (mut is_partial, mut doubt) = (false, None);
+        let mut is_partial = false;
+        let mut doubt = None;
         let created = match client.set_acl(path, acl.clone()).await {
             Ok(_) => false,
             Err(error) if error.reason() == Reason::NoNode => {

@@ -293,10 +293,10 @@ impl DelQuota {
             return Limits::default();
         }
         Limits {
-            znodes: limits.znodes.filter(|_| !self.znodes),
-            bytes: limits.bytes.filter(|_| !self.bytes),
-            hard_znodes: limits.hard_znodes.filter(|_| !self.hard_znodes),
-            hard_bytes: limits.hard_bytes.filter(|_| !self.hard_bytes),
+            znodes: if self.znodes { None } else { limits.znodes },
+            bytes: if self.bytes { None } else { limits.bytes },
+            hard_znodes: if self.hard_znodes { None } else { limits.hard_znodes },
+            hard_bytes: if self.hard_bytes { None } else { limits.hard_bytes },
         }
     }
 }

@@ -138,7 +138,8 @@ impl Register {
 
     /// Keeps the instance registered whenever it is healthy. Returns if the servers refuse it.
     async fn maintain(&self, client: &Client, instance: &mut Option<PersistentEphemeral>) -> Error {
-        let (mut health, mut refused_for) = (self.check_health().await, None);
+        let mut health = self.check_health().await;
+        let mut refused_for = None;
         loop {
             if let Err(problem) = &health {
                 withdraw(instance).await;
@@ -221,7 +222,9 @@ async fn withdraw(instance: &mut Option<PersistentEphemeral>) {
 
 /// Prints each change of the instance's state. Returns the error that has ended the recipe.
 async fn report_presence(client: &Client, instance: &PersistentEphemeral) -> Error {
-    let (path, mut presences, mut known) = (instance.path(), instance.presences(), Presence::Absent);
+    let path = instance.path();
+    let mut presences = instance.presences();
+    let mut known = Presence::Absent;
     loop {
         let next = presences.wait_for(|presence| *presence != known).await.map(|presence| presence.clone());
         known = next.expect("the last state is `Ended`");

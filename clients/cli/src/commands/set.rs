@@ -62,7 +62,8 @@ impl Set {
     }
 
     pub(crate) async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
-        let (path, stat) = (self.path.clone(), self.stat);
+        let path = self.path.clone();
+        let stat = self.stat;
         let updated = self.build_call(client)?.await?;
         if updated.created {
             warn_if_open(client, &path).await;

@@ -125,7 +125,7 @@ impl<'a> StatusDocument<'a> {
             disk_capacity_bytes: capacity,
             awaited_ids: &status.awaited_ids,
             cut_links: details.cut_links.iter().map(CutLinkDocument::from).collect(),
-            missing: ensemble.missing_servers().filter(|_| !status.serving),
+            missing: if status.serving { None } else { ensemble.missing_servers() },
             members: members::describe(&status.members),
             problems: ensemble.problems(clock_ahead_ms).into_iter().map(|problem| problem.text).collect(),
             servers: ServerDocument::of_all(ensemble),
@@ -341,11 +341,13 @@ mod tests {
         };
         let shown = show(&status);
         assert!(shown.contains("no: the server cannot accept writes now") && shown.contains("none known"), "{shown}");
-        (status.serving, status.leader_id) = (true, 1);
+        status.serving = true;
+        status.leader_id = 1;
         let shown = show(&status);
         assert!(shown.contains("this server") && shown.contains("5 (0 ephemeral)"), "{shown}");
         let disk = status.storage.get_or_insert_default();
-        (disk.available_bytes, disk.capacity_bytes) = (60_000_000, 67_000_000);
+        disk.available_bytes = 60_000_000;
+        disk.capacity_bytes = 67_000_000;
         status.members = vec![proto::Member { server_id: 1, disk_low: true, ..Default::default() }];
         let shown = show(&status);
         assert!(shown.contains("is low on disk space") && shown.contains("low: 57 MiB free"), "{shown}");

@@ -173,7 +173,8 @@ impl TakeoverDocument<'_> {
 
     /// What a change has led to, and what to do next.
     fn outcome(&self, phase: TakeoverPhase) -> String {
-        let (ms, last) = (self.paused_ms.unwrap_or(0), self.followed_zxid.as_deref().unwrap_or("not loaded"));
+        let ms = self.paused_ms.unwrap_or(0);
+        let last = self.followed_zxid.as_deref().unwrap_or("not loaded");
         match phase {
             TakeoverPhase::Following => {
                 format!("rehearsed in {ms} ms; the relays are open again, and ZooKeeper continues")

@@ -334,7 +334,8 @@ fn details(tenant: &Tenant) -> Table {
 
 /// Returns the number of znodes, the size of their data and the number of sessions, each with its limit.
 fn usage(tenant: &Tenant) -> [String; 3] {
-    let (limits, usage) = (&tenant.limits, &tenant.usage);
+    let limits = &tenant.limits;
+    let usage = &tenant.usage;
     let count = |count: u64| count.to_string();
     [
         compare(usage.znodes, limits.znodes, count),
@@ -379,7 +380,9 @@ mod tests {
             ..LimitChanges::default()
         };
         let mut expected = TenantLimits::default();
-        (expected.znodes, expected.bytes, expected.watches) = (Some(5), Some(1 << 30), None);
+        expected.znodes = Some(5);
+        expected.bytes = Some(1 << 30);
+        expected.watches = None;
         assert_eq!(changes.apply_to(TenantLimits::default()), expected);
         assert!(parse_count("many").is_err() && parse_size("5MB").is_err());
     }

@@ -93,7 +93,10 @@ impl Tree {
         if node.stat.is_ephemeral() {
             label.push_str(" (ephemeral)");
         }
-        let Some(data) = node.data.as_ref().filter(|_| self.data) else { return label };
+        if !self.data {
+            return label;
+        }
+        let Some(data) = &node.data else { return label };
         let text = match std::str::from_utf8(data) {
             Ok(text) if text.chars().count() > DATA_CHARS_MAX => {
                 format!("{:?}..", text.chars().take(DATA_CHARS_MAX).collect::<String>())

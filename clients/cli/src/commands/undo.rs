@@ -251,7 +251,9 @@ impl Undo {
         if !printer.is_json() && !plan.changes.is_empty() {
             changes.transactions.print(&self.path, changes.is_complete);
         }
-        if let Some(last) = source.last.as_ref().filter(|_| !plan.changes.is_empty()) {
+        if let Some(last) = source.last.as_ref()
+            && !plan.changes.is_empty()
+        {
             last.warn();
         }
         printed

@@ -27,7 +27,8 @@ impl Version {
             printer.line(&format!("client {CLIENT_VERSION}"))?;
         }
         let status = client.status().await?;
-        let (server, server_id) = (&*status.version, status.header.server_id);
+        let server = &*status.version;
+        let server_id = status.header.server_id;
         if printer.is_json() {
             return printer.json(&VersionDocument { client: CLIENT_VERSION, server, server_id });
         }

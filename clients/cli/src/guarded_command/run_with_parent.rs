@@ -62,7 +62,8 @@ impl RunWithParent {
             return Ok(CANNOT_START);
         }
         if let Some(grace_ms) = self.supervise {
-            let (grace, lease) = (Duration::from_millis(grace_ms), self.lease.map(Duration::from_millis));
+            let grace = Duration::from_millis(grace_ms);
+            let lease = self.lease.map(Duration::from_millis);
             return Ok(Supervisor::start(&self.command, grace, lease)?.run().await);
         }
         let Some((program, arguments)) = self.command.split_first() else { return Ok(CANNOT_START) };

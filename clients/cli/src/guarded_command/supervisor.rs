@@ -254,7 +254,8 @@ fn descendants() -> Vec<Process> {
     for process in pids.filter_map(Process::read) {
         children.entry(process.parent).or_default().push(process);
     }
-    let (mut found, mut parents) = (Vec::new(), vec![getpid()]);
+    let mut found = Vec::new();
+    let mut parents = vec![getpid()];
     while let Some(parent) = parents.pop() {
         let children = children.remove(&parent.as_raw_pid()).unwrap_or_default();
         parents.extend(children.iter().map(|child| child.pid));

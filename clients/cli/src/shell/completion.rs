@@ -18,7 +18,8 @@ const LIST_TIMEOUT: Duration = Duration::from_millis(700);
 
 /// Completes the shell's commands, and paths with the znodes that the current client may list.
 pub(crate) fn completer(current_client: watch::Receiver<Client>) -> Complete {
-    let (shell, runtime) = (Line::definition(), Handle::current());
+    let shell = Line::definition();
+    let runtime = Handle::current();
     Box::new(move |line: &str| {
         let client = current_client.borrow().clone();
         complete(&shell, line, |parent, prefix| runtime.block_on(list_children(&client, parent, prefix)))
@@ -77,7 +78,10 @@ fn complete(shell: &Command, line: &str, children: impl Fn(&str, &str) -> Vec<St
     if let Some(command) = command.filter(|command| command.has_subcommands()) {
         return (start, names_with_prefix(word, command.get_subcommands().map(Command::get_name)));
     }
-    let Some(slash) = word.rfind('/').filter(|_| word.starts_with('/')) else { return (start, Vec::new()) };
+    if !word.starts_with('/') {
+        return (start, Vec::new());
+    }
+    let slash = word.rfind('/').unwrap_or(0);
     let parent = if slash == 0 { "/" } else { &word[..slash] };
     let prefix = &word[slash + 1..];
     // Names that need quotes are left out, since the typed part has none.

@@ -85,7 +85,8 @@ impl ShellState {
         if self.session.as_ref().is_none_or(|session| session.state().is_final()) {
             let session = self.client().open_session(SESSION_TIMEOUT).await?;
             self.messages.print(&format!("session {:#x} is open until the shell ends", session.id()));
-            let (mut states, messages) = (session.states(), self.messages.clone());
+            let mut states = session.states();
+            let messages = self.messages.clone();
             let reporter = tokio::spawn(async move {
                 while states.changed().await.is_ok() {
                     let state = *states.borrow_and_update();
@@ -122,7 +123,8 @@ impl ShellState {
     }
 
     fn start_watch(&mut self, path: String, watch: WatchBuilder, kind: WatchKind, is_once: bool) {
-        let (messages, is_printing) = (self.messages.clone(), Arc::clone(&self.is_printing));
+        let messages = self.messages.clone();
+        let is_printing = Arc::clone(&self.is_printing);
         let max_events = if is_once { 1 } else { u64::MAX };
         let task = tokio::spawn(print_events(path.clone(), watch.start(), max_events, messages, is_printing));
         self.remove_finished_watches();
@@ -138,7 +140,9 @@ impl ShellState {
         if found.is_empty() {
             return Err(Failure::Other(format!("this shell has no such watch of {path}")));
         }
-        found.iter().for_each(|watch| watch.task.abort());
+        for watch in &found {
+            watch.task.abort();
+        }
         Ok(())
     }
 
@@ -162,7 +166,9 @@ impl ShellState {
     /// Ends the watches and closes the session, which deletes its ephemeral znodes.
     pub(crate) async fn end(self) {
         let watches = self.watches.values().flatten().map(|watch| &watch.task);
-        watches.chain(&self.reporter).for_each(JoinHandle::abort);
+        for task in watches.chain(&self.reporter) {
+            task.abort();
+        }
         if let Some(session) = self.session
             && let Err(error) = session.close().await
         {

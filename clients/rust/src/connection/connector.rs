@@ -90,7 +90,10 @@ async fn connect_with<T: Send>(
         handshake(Box::new(stream))
     });
     let through_proxy = async {
-        let Some(proxy) = proxy.filter(|_| !is_reached.load(Ordering::Relaxed)) else { return Err(None) };
+        let Some(proxy) = proxy else { return Err(None) };
+        if is_reached.load(Ordering::Relaxed) {
+            return Err(None);
+        }
         let attempt = async { handshake(Box::new(proxy.connect(race.timeout).await?)).await };
         Ok(race.limit(attempt).await?)
     };

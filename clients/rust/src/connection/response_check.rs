@@ -42,7 +42,8 @@ impl ResponseCheck {
 
     /// Returns a response of the gRPC API unchanged. Replaces any other response by the gRPC status of a failed call.
     pub(crate) fn convert(&self, response: Response<Body>) -> Response<Body> {
-        let (headers, code) = (response.headers(), response.status());
+        let headers = response.headers();
+        let code = response.status();
         let sent_status = status_in(headers);
         let is_bare = |status: &Status| status.code() == tonic::Code::Unavailable && status.details().is_empty();
         if headers.contains_key(SERVER) && sent_status.as_ref().map_or(code.is_server_error(), is_bare) {
@@ -135,7 +136,8 @@ mod tests {
             (200, &[refusal[0], refusal[1], refusal[2], (REFUSAL, "true")], advice),
         ] {
             let (status, wrong_address) = convert(code, headers);
-            let (status, wrong_address) = (status.unwrap(), wrong_address.unwrap());
+            let status = status.unwrap();
+            let wrong_address = wrong_address.unwrap();
             assert_eq!((status.code(), status.message()), (Code::Unavailable, &*wrong_address));
             assert!(wrong_address.contains(expected), "{wrong_address}");
         }

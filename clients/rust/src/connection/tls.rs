@@ -89,7 +89,8 @@ impl Tls {
         let mut config = match &self.identity {
             None => builder.with_no_client_auth(),
             Some((cert, key)) => {
-                let (chain, private) = (cert.certificates()?, key.private_key()?);
+                let chain = cert.certificates()?;
+                let private = key.private_key()?;
                 let pair = builder.with_client_auth_cert(chain, private);
                 pair.map_err(|error| match error {
                     rustls::Error::General(_) => format!("the key in {key} cannot be used: {SUPPORTED_KEYS}"),
@@ -208,7 +209,8 @@ fn explain_certificate(error: &CertificateError) -> String {
         }
         CertificateError::NotValidForNameContext { expected, presented } => {
             let presented: Vec<&str> = presented.iter().map(|name| strip_name_type(name)).collect();
-            let (expected, presented) = (expected.to_str(), presented.join(", "));
+            let expected = expected.to_str();
+            let presented = presented.join(", ");
             format!(
                 "the server's certificate is not for {expected}, but for {presented}: use one of its names in the \
                  address, or set the expected name (`server-name`)"

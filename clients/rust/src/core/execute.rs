@@ -73,7 +73,8 @@ impl Client {
         options: CallOptions,
     ) -> BoxFuture<'_, Result<Response, Error>> {
         Box::pin(async move {
-            let (name, rpc) = (operation::name(&operation), operation::rpc(&operation));
+            let name = operation::name(&operation);
+            let rpc = operation::rpc(&operation);
             let options = CallOptions { trace: Some(span.context), ..options };
             let response = self.execute_untraced(operation, is_write, &options).await;
             let failed = response.as_ref().err().map(|error| error.reason().as_str());
@@ -103,7 +104,7 @@ impl Client {
                 *slot = self.wire_options(options);
                 let new_guard =
                     if self.core.has_independent_calls { RequestIdGuard::with_spares } else { RequestIdGuard::new };
-                let request_id = self.request_ids().filter(|_| needs_request_id).map(new_guard);
+                let request_id = if needs_request_id { self.request_ids().map(new_guard) } else { None };
                 let is_repeatable = !is_write || has_own_request_id || request_id.is_some();
                 (request_id, is_repeatable)
             }
@@ -111,7 +112,7 @@ impl Client {
             // Closing a session or keeping it alive twice is harmless.
             None => (None, true),
         };
-        let earlier_attempt = self.in_doubt_since.filter(|_| has_own_request_id);
+        let earlier_attempt = if has_own_request_id { self.in_doubt_since } else { None };
         operation::state_doubt(&mut operation, earlier_attempt, true);
         let began = is_write.then(|| earlier_attempt.unwrap_or_else(clock::now));
         let request = Request { operation, is_write, is_repeatable, deadline, began, request_id };
@@ -156,7 +157,10 @@ impl Client {
                 }
                 reason => reason.allows_another_attempt() && (is_repeatable || not_applied),
             };
-            let Some(mut operation) = operation.filter(|_| can_retry) else { return Err(error) };
+            if !can_retry {
+                return Err(error);
+            }
+            let Some(mut operation) = operation else { return Err(error) };
             if is_plain_read {
                 operation::remove_min_zxid(&mut operation);
             }

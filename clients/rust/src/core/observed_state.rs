@@ -41,20 +41,26 @@ impl ObservedState {
                 let since = *state.replaced_since.get_or_insert_with(Instant::now);
                 if header.zxid >= newest.zxid || since.elapsed() > OLD_TIMELINE_MAX {
                     *newest = header.bound();
-                    (state.timeline, state.replaced_since) = (timeline, None);
+                    state.timeline = timeline;
+                    state.replaced_since = None;
                 }
             }
             Some(newest) if newest.cluster_id == header.cluster_id => {
                 newest.zxid = newest.zxid.max(header.zxid);
-                (state.timeline, state.replaced_since) = (state.timeline.or(timeline), None);
+                state.timeline = state.timeline.or(timeline);
+                state.replaced_since = None;
             }
             Some(newest) => {
                 // Requests with the old cluster id would be rejected by the new ensemble.
                 tracing::warn!(old = newest.cluster_id, new = header.cluster_id, "cluster id changed");
                 *newest = header.bound();
-                (state.timeline, state.replaced_since) = (timeline, None);
+                state.timeline = timeline;
+                state.replaced_since = None;
             }
-            None => (state.newest, state.timeline) = (Some(header.bound()), timeline),
+            None => {
+                state.newest = Some(header.bound());
+                state.timeline = timeline;
+            }
         }
     }
 
@@ -119,7 +125,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn new_ensemble_does_not_inherit_a_replaced_timeline() {
-        let (observed, timeline) = (ObservedState::default(), |id| Some(Timeline { id, unnamed_zxid: 0 }));
+        let observed = ObservedState::default();
+        let timeline = |id| Some(Timeline { id, unnamed_zxid: 0 });
         observed.record(header(1, 7), timeline(1));
         observed.record(header(1, 3), timeline(2));
         tokio::time::sleep(OLD_TIMELINE_MAX * 2).await;
@@ -131,7 +138,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn replaced_data_resets_the_observed_zxid() {
-        let (observed, timeline) = (ObservedState::default(), |id| Some(Timeline { id, unnamed_zxid: 0 }));
+        let observed = ObservedState::default();
+        let timeline = |id| Some(Timeline { id, unnamed_zxid: 0 });
         let bound = |zxid| Some(v1::ZxidBound { cluster_id: 1, zxid });
         observed.record(header(1, 7), timeline(1));
         // A backup was restored; one server is still behind.

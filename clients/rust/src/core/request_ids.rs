@@ -49,8 +49,13 @@ impl RequestIds {
     }
 
     fn new(client_id: Bytes, permits: Option<Semaphore>) -> Arc<RequestIds> {
-        let (window, waiting_channels, spare) = Default::default();
-        Arc::new(RequestIds { client_id, window, permits, waiting_channels, spare })
+        Arc::new(RequestIds {
+            client_id,
+            window: Mutex::default(),
+            permits,
+            waiting_channels: Mutex::default(),
+            spare: OnceLock::new(),
+        })
     }
 
     /// Sequence number of the newest write; 0 before the first.
@@ -66,7 +71,9 @@ impl RequestIds {
 
     /// Finishes all writes up to this sequence number, whose outcomes must be final. Their guards may still exist.
     pub(crate) fn finish_through(&self, sequence: u64) {
-        (self.finished_through() + 1..=sequence).for_each(|sequence| self.finish(sequence));
+        for sequence in self.finished_through() + 1..=sequence {
+            self.finish(sequence);
+        }
     }
 
     fn finish(&self, sequence: u64) {
@@ -82,7 +89,9 @@ impl RequestIds {
     /// Wakes the Channels that wait for a permit.
     fn wake_channels(&self) {
         let waiting = std::mem::take(&mut *self.waiting_channels.lock());
-        waiting.into_iter().for_each(Waker::wake);
+        for waker in waiting {
+            waker.wake();
+        }
     }
 
     /// Takes a permit for a write. If none is left, returns false, and wakes `waker` when a permit is returned.
@@ -127,12 +136,15 @@ impl RequestIdGuard {
 
     /// Takes a permit of the first window that has one, unless that is the last window that this write may use.
     fn take_permit_or_move_on(&mut self) -> bool {
-        while let Some(permits) = self.ids.permits.as_ref().filter(|_| self.spares_left > 0) {
+        while let Some(permits) = self.ids.permits.as_ref()
+            && self.spares_left > 0
+        {
             if permits.try_acquire().map(SemaphorePermit::forget).is_ok() {
                 return true;
             }
             let Some(spare) = self.ids.spare.get_or_init(RequestIds::for_client).clone() else { break };
-            (self.ids, self.spares_left) = (spare, self.spares_left - 1);
+            self.ids = spare;
+            self.spares_left -= 1;
         }
         false
     }
@@ -272,7 +284,8 @@ mod tests {
     #[test]
     fn write_is_finished_when_its_guard_is_dropped() {
         let ids = RequestIds::for_session();
-        let (first, second) = (begin(&ids), begin(&ids));
+        let first = begin(&ids);
+        let second = begin(&ids);
         drop(first);
         let (third, id) = begin(&ids).expect("the window of a session has no limit");
         assert_eq!((id.sequence, id.acknowledged_through), (3, 1));
@@ -283,7 +296,9 @@ mod tests {
     #[test]
     fn write_can_be_finished_before_its_guard_is_dropped() {
         let ids = RequestIds::for_session();
-        let (first, second, third) = (begin(&ids), begin(&ids), begin(&ids));
+        let first = begin(&ids);
+        let second = begin(&ids);
+        let third = begin(&ids);
         drop(second);
         ids.finish_through(2);
         assert_eq!(ids.finished_through(), 2);

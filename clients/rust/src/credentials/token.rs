@@ -38,7 +38,7 @@ impl Token {
             return Err(invalid("the token is longer than 24 KiB, which servers do not accept"));
         }
         let has_valid_characters = text.bytes().all(|byte| byte.is_ascii_graphic());
-        let header = HeaderValue::try_from(format!("{SCHEME}{text}")).ok().filter(|_| has_valid_characters);
+        let header = if has_valid_characters { HeaderValue::try_from(format!("{SCHEME}{text}")).ok() } else { None };
         let Some(mut authorization) = header else {
             let detail = "the token contains a space, or another character that no token has: give only the token, \
                           without `Bearer`";

@@ -44,7 +44,8 @@ impl TokenFile {
         if let Some(read) = last.as_ref().filter(|read| read.read_at + age_max > called_at) {
             return Ok(read.clone());
         }
-        let (path, read_at) = (self.path.clone(), Instant::now());
+        let path = self.path.clone();
+        let read_at = Instant::now();
         // Reading a file can block. If the caller stops waiting, the thread keeps the lock and stores the token for the
         // next caller: a pipe can be read only once.
         let reading = tokio::task::spawn_blocking(move || {

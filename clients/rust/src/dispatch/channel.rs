@@ -107,7 +107,9 @@ impl Channel {
 
 impl Drop for Channel {
     fn drop(&mut self) {
-        self.tasks.get_mut().iter().for_each(AbortHandle::abort);
+        for task in self.tasks.get_mut() {
+            task.abort();
+        }
         self.close(Error::new(Reason::Closed, "the client was dropped"));
     }
 }

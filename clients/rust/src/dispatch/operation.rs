@@ -152,8 +152,8 @@ mod tests {
     fn doubt_is_measured_by_the_clock_of_sessions() {
         let request_id = Some(v1::RequestId { client_id: vec![1; 16].into(), ..Default::default() });
         let options = Some(v1::RequestOptions { request_id, ..Default::default() });
-        let (mut write, began) =
-            (WireOperation::Delete(v1::DeleteRequest { options, ..Default::default() }), clock::now());
+        let mut write = WireOperation::Delete(v1::DeleteRequest { options, ..Default::default() });
+        let began = clock::now();
         clock::SIMULATED_SUSPENSION.set(std::time::Duration::from_secs(3_600));
         state_doubt(&mut write, Some(began), true);
         assert!(*in_doubt_ms(&mut write).unwrap() > 3_000_000);

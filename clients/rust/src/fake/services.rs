@@ -63,7 +63,9 @@ impl FakeServer {
             tokio::spawn(async move {
                 tokio::time::sleep(LATE_DELAY).await;
                 let operations = message.operations.into_iter().filter_map(|operation| operation.operation);
-                operations.for_each(|operation| drop(state.lock().execute(operation, session_id)));
+                for operation in operations {
+                    drop(state.lock().execute(operation, session_id));
+                }
             });
             self.cut().await;
         }
@@ -264,7 +266,8 @@ impl WatchTask {
         let (initial, passed, zxid, compacted) = {
             let mut state = self.server.state.lock();
             state.watches.push((self.server.server_id, create.clone()));
-            let (kind, path) = (create.kind(), create.path.as_str());
+            let kind = create.kind();
+            let path = create.path.as_str();
             let mut initial: Vec<_> =
                 state.znodes.iter().map(|(path, (data, stat))| (path.clone(), data.clone(), *stat)).collect();
             initial.retain(|(changed, _, _)| matches_watch(kind, path, changed));

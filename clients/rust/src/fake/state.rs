@@ -166,7 +166,9 @@ impl EnsembleState {
             1 => v1::Role::Leading,
             _ => v1::Role::Following,
         };
-        let (role, zxid, timeline_id) = (role as i32, self.zxid, self.timeline_id);
+        let role = role as i32;
+        let zxid = self.zxid;
+        let timeline_id = self.timeline_id;
         v1::ReplyHeader { cluster_id: CLUSTER_ID, server_id, role, epoch: 1, zxid, timeline_id, unnamed_zxid: 0 }
     }
 

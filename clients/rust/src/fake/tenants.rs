@@ -37,7 +37,8 @@ impl TenantService for FakeServer {
             state.zxid += 1;
             let active = v1::TenantState::Active as i32;
             let usage = Some(v1::TenantUsage { znodes: 1, ..Default::default() });
-            let (overhead, mzxid) = (None, state.zxid);
+            let overhead = None;
+            let mzxid = state.zxid;
             let tenant = v1::Tenant { name: name.clone(), state: active, limits, usage, overhead, mzxid };
             state.tenants.insert(name, tenant.clone());
             Ok(tenant)

@@ -156,7 +156,8 @@ pub struct StatusDetails {
 
 impl From<&v1::StatusResponse> for StatusDetails {
     fn from(response: &v1::StatusResponse) -> StatusDetails {
-        let (storage, state) = (response.storage.unwrap_or_default(), response.state.clone().unwrap_or_default());
+        let storage = response.storage.unwrap_or_default();
+        let state = response.state.clone().unwrap_or_default();
         StatusDetails {
             enforces_quotas: response.enforces_quotas,
             sync_ms: storage.sync_ms,

@@ -63,7 +63,8 @@ impl Rpc<ListChanges> {
 
     /// Sets all options.
     pub fn options(mut self, options: CallOptions) -> Rpc<ListChanges> {
-        (self.operation.0.options, self.timeout) = (self.client.wire_options(&options), options.timeout);
+        self.operation.0.options = self.client.wire_options(&options);
+        self.timeout = options.timeout;
         self
     }
 

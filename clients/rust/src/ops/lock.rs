@@ -56,7 +56,8 @@ pub struct Hold {
 
 impl Hold {
     fn to_wire(&self, client: &Client) -> v1::Hold {
-        let (path, session) = (client.root.to_server(self.path.clone()), Some(self.session.to_wire()));
+        let path = client.root.to_server(self.path.clone());
+        let session = Some(self.session.to_wire());
         v1::Hold { path, session, sequence: self.sequence, owns_session: self.owns_session }
     }
 }
@@ -112,7 +113,8 @@ impl IntoFuture for HoldCall<v1::RenewRequest> {
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
-            let (started, message) = (Instant::now(), &self.message);
+            let started = Instant::now();
+            let message = &self.message;
             let attempts = Attempts::new(&self.client, Effect::None, self.timeout);
             let renewed = attempts.send(|transport, remaining| async move {
                 let delay = started.elapsed();
@@ -130,7 +132,8 @@ impl IntoFuture for HoldCall<v1::ReleaseRequest> {
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
-            let (attempts, message) = (Attempts::new(&self.client, Effect::Once, self.timeout), &self.message);
+            let attempts = Attempts::new(&self.client, Effect::Once, self.timeout);
+            let message = &self.message;
             let released = attempts.send(|transport, remaining| async move {
                 let response = transport.unary(remaining, message.clone()).await?;
                 Ok((response.header, ()))

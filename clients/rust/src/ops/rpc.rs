@@ -92,9 +92,10 @@ pub(super) async fn send<T, C: Future<Output = Reply<T>>>(
         failures += 1;
         let is_transient = matches!(error.reason(), Reason::Throttled | Reason::Unavailable | Reason::ConnectionLost);
         let can_retry = is_transient && !error.maybe_applied();
-        let wait = wait_before_retry(core, &error, failures, is_write, deadline).filter(|_| can_retry);
-        let Some(wait) = wait else { return Err(error.without_unsafe_retry_delay()) };
-        sleep(wait).await;
+        match wait_before_retry(core, &error, failures, is_write, deadline) {
+            Some(wait) if can_retry => sleep(wait).await,
+            _ => return Err(error.without_unsafe_retry_delay()),
+        }
     }
 }
 

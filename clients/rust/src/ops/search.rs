@@ -26,7 +26,8 @@ impl Client {
     /// # }
     /// ```
     pub fn search(&self, path: impl Into<String>, text: impl Into<String>) -> Search {
-        let (path, text) = (self.root.to_server(path.into()), text.into());
+        let path = self.root.to_server(path.into());
+        let text = text.into();
         let request = v1::SearchRequest { path, text, ..Default::default() };
         Search { client: self.clone(), request, options: CallOptions::default() }
     }
@@ -138,7 +139,8 @@ impl Stream for Matches {
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         self.0.poll_next(context).map_ok(|v1::SearchMatch { path, stat, in_name, excerpt, excerpt_offset }| {
-            let (path, stat) = (self.0.client.root.to_client(path), reply::stat(stat));
+            let path = self.0.client.root.to_client(path);
+            let stat = reply::stat(stat);
             Match { path, stat, is_in_name: in_name, excerpt, excerpt_offset }
         })
     }

@@ -100,7 +100,8 @@ impl RpcOperation for GetSize {
             size: Size::from_wire(size),
             mostly_in: mostly_in.map(|path| client.root.to_client(path)),
         };
-        let (zxid, biggest) = (header.map_or(0, |header| header.zxid), biggest.into_iter().map(child).collect());
+        let zxid = header.map_or(0, |header| header.zxid);
+        let biggest = biggest.into_iter().map(child).collect();
         Ok((header, SubtreeSize { zxid, total: Size::from_wire(total), unreadable, biggest }))
     }
 }

@@ -86,7 +86,7 @@ impl Status {
         let voters = || self.members.iter().filter(|member| member.membership == Some(Membership::Participant));
         let unreachable = voters().filter(|member| member.state == MemberState::Unreachable);
         let missing: Vec<u32> = unreachable.map(|member| member.server_id).collect();
-        let lost = describe_lost_data(&self.members).filter(|_| !missing.iter().any(may_run));
+        let lost = if missing.iter().any(may_run) { None } else { describe_lost_data(&self.members) };
         if lost.is_some() || missing.is_empty() {
             return lost;
         }

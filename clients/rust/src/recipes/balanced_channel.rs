@@ -85,7 +85,10 @@ impl BalancedChannel {
             };
             // Another attempt would have the caller's whole time limit again.
             let is_late = root_cause(&error).is::<tonic::TimeoutExpired>();
-            body = unread.lock().take().filter(|_| !is_late).ok_or_else(|| Status::from_error(error.into()))?;
+            body = match unread.lock().take() {
+                Some(body) if !is_late => body,
+                _ => return Err(Status::from_error(error.into())),
+            };
             self.0.pool.send_if_modified(|pool| pool.reconnect(&address));
         }
         Err(Status::unavailable("the instances accept connections, but no calls"))

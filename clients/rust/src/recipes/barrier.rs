@@ -38,7 +38,8 @@ impl Barrier {
     /// # Errors
     /// See [`Error`]. If [`Error::maybe_applied`] is true, the barrier may be raised later.
     pub async fn raise(&self) -> Result<(), Error> {
-        let (mut retries, mut is_in_doubt) = (Retry::default(), false);
+        let mut retries = Retry::default();
+        let mut is_in_doubt = false;
         loop {
             let Err(error) = self.client.create(&self.path, Data::null()).parents().send().await else { return Ok(()) };
             is_in_doubt |= error.maybe_applied();

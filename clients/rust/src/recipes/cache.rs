@@ -164,10 +164,18 @@ impl Shared {
                 let zxid = events.last().map(|event| event.zxid);
                 let wanted = events.into_iter().filter(filter);
                 match initial {
-                    Some(next) => return wanted.for_each(|event| apply(next, event)),
+                    Some(next) => {
+                        return {
+                            for event in wanted {
+                                apply(next, event);
+                            }
+                        };
+                    }
                     None => {
                         let mut znodes = self.znodes.write();
-                        wanted.for_each(|event| apply(&mut znodes, event));
+                        for event in wanted {
+                            apply(&mut znodes, event);
+                        }
                     }
                 }
                 zxid

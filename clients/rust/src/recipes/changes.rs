@@ -118,7 +118,9 @@ async fn wait_until<T>(
                 Ok(WatchEvent::Events(events)) => {
                     // A watch of children also reports the parent, which is not part of their state.
                     let relevant = events.into_iter().filter(|event| kind == WatchKind::Node || event.path != path);
-                    relevant.for_each(|event| apply(&mut znodes, event));
+                    for event in relevant {
+                        apply(&mut znodes, event);
+                    }
                 }
                 Ok(WatchEvent::Synced { .. }) => is_complete = true,
                 Ok(WatchEvent::Reset) => {

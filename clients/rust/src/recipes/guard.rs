@@ -44,8 +44,9 @@ pub struct Guard {
 
 impl Guard {
     pub(super) fn new(contender: Contender, entry: QueueEntry) -> Guard {
-        let (session, path, (sender, failure)) =
-            (contender.queue.session.clone(), entry.path.clone(), watch::channel(None));
+        let session = contender.queue.session.clone();
+        let path = entry.path.clone();
+        let (sender, failure) = watch::channel(None);
         let guard = Guard { contender, entry, failure, interest: Arc::default() };
         let interest = Arc::clone(&guard.interest);
         tokio::spawn(async move {

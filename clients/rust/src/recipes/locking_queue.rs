@@ -130,7 +130,8 @@ impl LockingQueue {
         let client = &self.session.client;
         let Entry { path: entry, mzxid, data } = self.entries.entry(child)?;
         let guid = Guid::new(self.session.session_id);
-        let (path, claim_data) = (join_path(&self.taken, &child.name), guid.as_str().to_owned());
+        let path = join_path(&self.taken, &child.name);
+        let claim_data = guid.as_str().to_owned();
         let mut claim =
             EntryClaim { session: self.session.clone(), path, guid, may_have_znode: true, runtime: Handle::current() };
         let create = client.create(&claim.path, claim_data).mode(CreateMode::Ephemeral);
@@ -223,7 +224,9 @@ impl Drop for EntryClaim {
         if !self.may_have_znode || self.session.has_ended() {
             return;
         }
-        let (session, path, guid) = (self.session.clone(), self.path.clone(), self.guid.clone());
+        let session = self.session.clone();
+        let path = self.path.clone();
+        let guid = self.guid.clone();
         self.runtime.spawn(async move {
             let mut retries = Retry::default();
             while let Err(error) = delete_claim(&session, &path, &guid).await {

@@ -141,7 +141,8 @@ mod tests {
 
     #[test]
     fn own_names_are_parsed_and_have_one_owner() {
-        let (guid, other) = (Guid::new(1), Guid::new(1));
+        let guid = Guid::new(1);
+        let other = Guid::new(1);
         assert_ne!(guid, other);
         for (kind, mode) in [
             (ContenderKind::Lock, Some(LockMode::Exclusive)),

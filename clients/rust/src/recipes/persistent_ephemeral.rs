@@ -154,7 +154,8 @@ impl Drop for Maintainer {
 
 impl Maintainer {
     async fn run(mut self, end: oneshot::Receiver<()>) {
-        let (mut session, upkeep) = (None, Arc::clone(&self.upkeep));
+        let mut session = None;
+        let upkeep = Arc::clone(&self.upkeep);
         let ended = tokio::select! {
             Err(error) = upkeep.supervise(self.maintain(&mut session)) => error,
             _ = end => Error::new(Reason::Closed, "the recipe was closed"),

@@ -187,7 +187,8 @@ impl Drop for Contender {
             return;
         }
         let WaitQueue { session, directory } = self.queue.clone();
-        let (guid, entry) = (self.guid.clone(), self.entry.take());
+        let guid = self.guid.clone();
+        let entry = self.entry.take();
         self.runtime.spawn(async move {
             let mut retries = Retry::default();
             while let Err(error) = delete_entry(&session, &directory, &guid, entry.as_ref()).await {

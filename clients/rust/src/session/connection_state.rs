@@ -128,7 +128,9 @@ mod tests {
 
     #[test]
     fn transitions_follow_session_state_and_timeout() {
-        let (connected, suspended, expired) = (SessionState::Connected, SessionState::Suspended, SessionState::Expired);
+        let connected = SessionState::Connected;
+        let suspended = SessionState::Suspended;
+        let expired = SessionState::Expired;
         for (last, state, is_alive, has_changed, expected) in [
             (None, connected, true, false, Some(Connected)),
             (None, suspended, true, true, Some(Suspended)),

@@ -89,7 +89,8 @@ impl SessionHandle {
 
     /// Returns when the session has ended or may have expired, with the reason.
     pub(crate) async fn lost(&self) -> Error {
-        let (mut state, mut alive_until) = (self.state.clone(), self.alive_until.clone());
+        let mut state = self.state.clone();
+        let mut alive_until = self.alive_until.clone();
         loop {
             let until = *alive_until.borrow_and_update();
             state.mark_unchanged();
@@ -113,7 +114,8 @@ impl SessionHandle {
     /// # Errors
     /// The reason why the session has ended.
     pub(crate) async fn recovered(&self) -> Result<(), Error> {
-        let (mut state, mut alive_until) = (self.state.clone(), self.alive_until.clone());
+        let mut state = self.state.clone();
+        let mut alive_until = self.alive_until.clone();
         loop {
             alive_until.mark_unchanged();
             state.mark_unchanged();

@@ -261,7 +261,8 @@ async fn errors_show_that_the_observed_state_was_replaced() {
     let header = client.last_header();
     {
         let mut state = fake.state.lock();
-        (state.timeline_id, state.zxid) = (2, 3);
+        state.timeline_id = 2;
+        state.zxid = 3;
         state.faults.extend([Fault::Refuse(v1::ErrorReason::ZxidUnknown); 1_000]);
     }
     // The first errors may be from a server that is behind. One that comes more than 6 s later shows that the data was
@@ -370,7 +371,8 @@ fn connect_counting(fake: &FakeEnsemble, sent: Arc<AtomicUsize>) -> io::Result<D
 /// gRPC servers and proxies may close a connection on which the client sends pings between calls.
 #[tokio::test(start_paused = true)]
 async fn idle_connection_sends_nothing() {
-    let (fake, sent) = (FakeEnsemble::default(), Arc::new(AtomicUsize::new(0)));
+    let fake = FakeEnsemble::default();
+    let sent = Arc::new(AtomicUsize::new(0));
     let counter = Arc::clone(&sent);
     let connect = move |_: &str| std::future::ready(connect_counting(&fake, Arc::clone(&counter)));
     let client = Client::builder().addresses(["server:1"]).connector(connect).access(Access::Unary).build();

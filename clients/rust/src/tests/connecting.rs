@@ -10,7 +10,8 @@ use crate::{Builder, Client};
 
 /// Servers 1 and 2 take these times to accept a connection. The address that is tried first is that of server 1.
 fn builder(fake: &FakeEnsemble, delays_ms: [u64; 2]) -> Builder {
-    let (servers, first) = (fake.clone(), OnceLock::new());
+    let servers = fake.clone();
+    let first = OnceLock::new();
     Client::builder().addresses(["a:1", "b:1"]).connector(move |address| {
         let is_first = first.get_or_init(|| address.to_owned()).as_str() == address;
         let (id, delay_ms) = if is_first { (1, delays_ms[0]) } else { (2, delays_ms[1]) };
@@ -30,7 +31,8 @@ async fn server_of(client: &Client, fake: &FakeEnsemble) -> u32 {
 #[tokio::test(start_paused = true)]
 async fn next_address_is_tried_while_the_first_attempt_goes_on() {
     for (frozen, delays_ms, server, took_ms) in [(1, [0, 0], 2, 250), (2, [1500, 0], 1, 1500)] {
-        let (fake, began) = (FakeEnsemble::default(), Instant::now());
+        let fake = FakeEnsemble::default();
+        let began = Instant::now();
         fake.state.lock().frozen.extend([frozen]);
         assert_eq!(server_of(&builder(&fake, delays_ms).build(), &fake).await, server);
         assert!((took_ms..took_ms + 50).contains(&began.elapsed().as_millis()), "{:?}", began.elapsed());

@@ -273,7 +273,8 @@ async fn timeout_counts_from_the_sending_of_the_last_confirmed_keep_alive() {
 async fn client_of_a_closed_session_can_use_other_sessions() {
     let fake = FakeEnsemble::default();
     let session = fake.client().open_session(TIMEOUT).await.expect("opened");
-    let (as_client, mut states) = ((*session).clone(), session.connection_states());
+    let as_client = (*session).clone();
+    let mut states = session.connection_states();
     session.close().await.expect("closed");
     while states.next().await.is_some() {}
     assert_eq!(states.next().await, None);

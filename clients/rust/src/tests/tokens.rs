@@ -136,7 +136,8 @@ async fn rejected_caller_has_changed_nothing() {
 #[tokio::test(start_paused = true)]
 async fn call_is_repeated_with_a_newer_token() {
     for access in [Access::Channel, Access::Unary] {
-        let (fake, file) = (FakeEnsemble::default(), TokenFile::new(&format!("repeated-{access:?}"), "old"));
+        let fake = FakeEnsemble::default();
+        let file = TokenFile::new(&format!("repeated-{access:?}"), "old");
         fake.state.lock().accept_token("old");
         let client = file.builder(&fake).access(access).build();
         client.set("/a", "0").await.expect("accepted");
@@ -157,7 +158,8 @@ async fn call_is_repeated_with_a_newer_token() {
 
 #[tokio::test(start_paused = true)]
 async fn watch_and_session_survive_an_expired_token() {
-    let (fake, file) = (FakeEnsemble::default(), TokenFile::new("expired", "old"));
+    let fake = FakeEnsemble::default();
+    let file = TokenFile::new("expired", "old");
     fake.state.lock().accept_token("old");
     let client = file.builder(&fake).build();
     let session = client.open_session(Duration::from_secs(30)).await.expect("opened");
@@ -177,7 +179,8 @@ async fn watch_and_session_survive_an_expired_token() {
 
 #[tokio::test(start_paused = true)]
 async fn streams_get_a_newer_token_before_theirs_expires() {
-    let (fake, file) = (FakeEnsemble::default(), TokenFile::new("renewed", "old"));
+    let fake = FakeEnsemble::default();
+    let file = TokenFile::new("renewed", "old");
     let client = file.builder(&fake).build();
     let session = client.open_session(Duration::from_secs(30)).await.expect("opened");
     let mut watch = client.watch("/a").start();
@@ -239,7 +242,8 @@ async fn failures_of_one_caller_keep_the_connection() {
     for access in [Access::Channel, Access::Unary] {
         let fake = FakeEnsemble::default();
         let gateway = gateway(&fake, access);
-        let (alice, bob) = (gateway.with_token("alice"), gateway.with_token("bob"));
+        let alice = gateway.with_token("alice");
+        let bob = gateway.with_token("bob");
         alice.set("/a", "").await.expect("set");
         for reason in [v1::ErrorReason::Throttled, v1::ErrorReason::Unavailable] {
             fake.state.lock().refused_tokens.insert("bob".to_owned(), reason);
@@ -333,7 +337,8 @@ async fn unusable_token_file_is_named() {
 /// Runs in real time, because virtual time stands still while a thread reads the file.
 #[tokio::test]
 async fn calls_end_at_their_deadline_while_the_token_file_blocks() {
-    let (fake, file) = (FakeEnsemble::default(), TokenFile::new("blocked", ""));
+    let fake = FakeEnsemble::default();
+    let file = TokenFile::new("blocked", "");
     fs::remove_file(&file.0).expect("deleted");
     let made = std::process::Command::new("mkfifo").arg(&file.0).status().expect("mkfifo runs");
     assert!(made.success());

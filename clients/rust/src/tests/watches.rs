@@ -259,7 +259,8 @@ impl ReceiveLimiter for SlowLimiter {
 
 #[tokio::test(start_paused = true)]
 async fn receive_limiter_delays_events_but_not_replies_and_shares_their_values() {
-    let (fake, text): (_, &str) = (FakeEnsemble::default(), "x".repeat(200_000).leak());
+    let fake = FakeEnsemble::default();
+    let text: &str = "x".repeat(200_000).leak();
     let value = Bytes::copy_from_slice(text.as_bytes());
     let client = fake.builder().independent_calls().receive_limiter(Arc::new(SlowLimiter(value.clone()))).build();
     let mut watch = client.watch("/a").with_data().fail_when_stale().start();

@@ -138,7 +138,7 @@ impl WatchState {
         min_zxid: Option<v1::ZxidBound>,
     ) -> v1::WatchCreate {
         let mut request = v1::WatchCreate { watch_id, ..self.request.clone() };
-        let mut bound = min_zxid.filter(|_| !self.is_local);
+        let mut bound = if self.is_local { None } else { min_zxid };
         if self.is_local {
             request.options.get_or_insert_default().set_consistency(v1::Consistency::Local);
         }

@@ -196,7 +196,8 @@ impl WatchStream {
         let opening = transport.open(None, outgoing.map(|request| *request));
         match connection.unless_stalled(Instant::now(), self.core.stall_timeout, opening).await {
             Some(Ok(items)) => {
-                let (first_token, newest_token) = (token.clone(), token);
+                let first_token = token.clone();
+                let newest_token = token;
                 self.stream = Some(OpenStream { connection, requests, items, next_id, first_token, newest_token });
             }
             Some(Err(status)) => {
@@ -396,7 +397,8 @@ async fn next_message(
     loop {
         let before = items.progress();
         let receiving = poll_fn(|context| {
-            let (before, polled) = (items.progress(), items.poll_message(context));
+            let before = items.progress();
+            let polled = items.poll_message(context);
             if polled.is_pending() && items.is_arriving_since(before) {
                 upkeep.postpone_failure(stall_timeout);
             }

@@ -182,7 +182,8 @@ impl FromStr for Acl {
     type Err = Error;
 
     fn from_str(text: &str) -> Result<Acl, Error> {
-        let (mut entries, mut start) = (Vec::new(), 0);
+        let mut entries = Vec::new();
+        let mut start = 0;
         for end in text.match_indices(',').map(|(index, _)| index).chain([text.len()]) {
             let entry = &text[start..end];
             let has_perms = entry.rsplit_once(':').is_some_and(|(_, perms)| perms.parse::<Perms>().is_ok());

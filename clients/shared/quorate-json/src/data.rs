@@ -92,7 +92,8 @@ mod tests {
             data_length: 2,
             ..Stat::default()
         };
-        let (data, encoding) = (Some("hi".into()), Encoding::Utf8);
+        let data = Some("hi".into());
+        let encoding = Encoding::Utf8;
         let document = ZnodeDocument { path: "/a", data, encoding, stat: StatDocument::from(&stat) };
         let expected = concat!(
             r#"{"path":"/a","data":"hi","encoding":"utf8","stat":{"czxid":"0x100000002","mzxid":"0x100000003","#,

@@ -107,18 +107,18 @@ impl<'a> From<&'a proto::GetLoadResponse> for LoadDocument<'a> {
 
 impl<'a> From<&'a proto::PathLoad> for PathLoadDocument<'a> {
     fn from(entry: &'a proto::PathLoad) -> PathLoadDocument<'a> {
-        let ((reads_per_second, writes_per_second, watches), (path, below)) =
-            (amounts(entry.load), place(entry.place.as_ref()));
-        let (client_count, clients) =
-            (entry.client_count, entry.clients.iter().map(ClientLoadDocument::from).collect());
+        let (reads_per_second, writes_per_second, watches) = amounts(entry.load);
+        let (path, below) = place(entry.place.as_ref());
+        let client_count = entry.client_count;
+        let clients = entry.clients.iter().map(ClientLoadDocument::from).collect();
         PathLoadDocument { path, below, reads_per_second, writes_per_second, watches, client_count, clients }
     }
 }
 
 impl<'a> From<&'a proto::ClientLoad> for ClientLoadDocument<'a> {
     fn from(client: &'a proto::ClientLoad) -> ClientLoadDocument<'a> {
-        let ((reads_per_second, writes_per_second, watches), (path, below)) =
-            (amounts(client.load), place(client.place.as_ref()));
+        let (reads_per_second, writes_per_second, watches) = amounts(client.load);
+        let (path, below) = place(client.place.as_ref());
         let if_set = |text: &'a str| Some(text).filter(|text| !text.is_empty());
         ClientLoadDocument {
             server_id: client.server_id,

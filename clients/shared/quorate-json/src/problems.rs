@@ -81,7 +81,8 @@ impl From<proto::ListServersResponse> for Ensemble {
         let (memory_bytes, memory_limit_bytes) = details.memory_bytes;
         let now = Some(proto::ServerSample { memory_bytes, ..Default::default() });
         let own_figures = ServerFigures { now, memory_limit_bytes, storage: status.storage, ..Default::default() };
-        let (servers, is_reconfiguring) = (response.servers, response.reconfiguring);
+        let servers = response.servers;
+        let is_reconfiguring = response.reconfiguring;
         Ensemble { status: status.into(), details, servers, is_reconfiguring, own_figures }
     }
 }
@@ -223,8 +224,10 @@ impl Ensemble {
     }
 
     fn of_member(&self, member: &Member) -> Option<ClusterProblem> {
-        let (Ensemble { status, details, .. }, id) = (self, member.server_id);
-        let (is_other, figures) = (id != status.header.server_id, self.figures_of(id));
+        let Ensemble { status, details, .. } = self;
+        let id = member.server_id;
+        let is_other = id != status.header.server_id;
+        let figures = self.figures_of(id);
         let absence =
             self.servers.iter().find(|server| server.server_id == id).and_then(|server| server.absence.as_ref());
         let there = "run `quorate status` there";
@@ -253,7 +256,8 @@ impl Ensemble {
         } else if is_other && status.serving && member.state == MemberState::Looking {
             ("operating/trouble.md#a-broken-network", format!("server {id} does not follow the leader{risk}: {there}"))
         } else if let Some(lag) = member.lag.filter(|lag| *lag >= LAG_MIN) {
-            let (txns, lag) = (count_of(member.behind.unwrap_or(0), "txn"), format_duration(lag.as_millis()));
+            let txns = count_of(member.behind.unwrap_or(0), "txn");
+            let lag = format_duration(lag.as_millis());
             let remedy = if figures.is_some() { "check its disk, and the network to the leader" } else { there };
             ("operating/trouble.md#a-follower-lags", format!("server {id} lags by {txns} and {lag}: {remedy}"))
         } else {
@@ -271,8 +275,11 @@ impl Ensemble {
     /// For a member that runs, but that not all others reach.
     fn of_cut_links(&self, member: &Member) -> Option<ClusterProblem> {
         let id = member.server_id;
-        let others = who_cannot_reach(id, &self.details).filter(|_| member.state != MemberState::Unreachable)?;
-        let failure = self.details.failure(id).filter(|_| id != self.status.header.server_id);
+        if member.state == MemberState::Unreachable {
+            return None;
+        }
+        let others = who_cannot_reach(id, &self.details)?;
+        let failure = if id == self.status.header.server_id { None } else { self.details.failure(id) };
         let failure = failure.map(|failure| format!(" ({})", failure.reason)).unwrap_or_default();
         let text = format!("server {id} runs, but {others} cannot reach it{failure}: check the network between them");
         Some(problem(Warning, id, "operating/trouble.md#a-broken-network", text))
@@ -370,7 +377,8 @@ fn of_files(id: u32, figures: &ServerFigures) -> impl Iterator<Item = ClusterPro
 }
 
 fn of_memory(id: u32, figures: &ServerFigures) -> Option<ClusterProblem> {
-    let (used, limit) = (figures.now?.memory_bytes, figures.memory_limit_bytes);
+    let used = figures.now?.memory_bytes;
+    let limit = figures.memory_limit_bytes;
     let text = format!(
         "the znodes take {} of {} at server {id}, above which writes fail while that server leads: delete some with \
          `quorate deleteall`, or raise memory_limit",
@@ -383,7 +391,8 @@ fn of_memory(id: u32, figures: &ServerFigures) -> Option<ClusterProblem> {
 
 fn of_pool(id: u32, pool: &proto::PoolFigures) -> Option<ClusterProblem> {
     let effect = if pool.wait_ms >= WAIT_MS_MIN {
-        let (messages, wait) = (count_of(pool.waiting, "large message"), format_duration(pool.wait_ms.into()));
+        let messages = count_of(pool.waiting, "large message");
+        let wait = format_duration(pool.wait_ms.into());
         format!("has kept {messages} waiting for up to {wait}")
     } else {
         let latest = pool.closings.first().filter(|closing| closing.age_ms < CLOSING_AGE_MS_MAX)?;
@@ -452,7 +461,8 @@ mod tests {
 
     /// Judges three healthy servers after `change`. Server 1 answers.
     fn judge(change: impl FnOnce(&mut proto::ListServersResponse)) -> Vec<(Severity, Option<u32>, String)> {
-        let (role, membership) = (proto::Role::Following.into(), proto::Membership::Participant.into());
+        let role = proto::Role::Following.into();
+        let membership = proto::Membership::Participant.into();
         let members = (1..=3).map(|server_id| proto::Member { server_id, role, membership, ..Default::default() });
         let header = Some(proto::ReplyHeader { server_id: 1, ..Default::default() });
         let status = proto::StatusResponse { header, serving: true, members: members.collect(), ..Default::default() };
@@ -581,7 +591,8 @@ mod tests {
         check(|all| figures(all, 2).pool = pool(0, 9_000), Warning, Some(2), "closed a slow client 9 s ago");
         assert_eq!(judge(|all| figures(all, 2).pool = pool(750, 60_000)), []);
         fn estrange(all: &mut proto::ListServersResponse, has_quorum: bool) {
-            (figures(all, 2).foreign_ids, figures(all, 3).foreign_ids) = (vec![3], vec![2]);
+            figures(all, 2).foreign_ids = vec![3];
+            figures(all, 3).foreign_ids = vec![2];
             figures(all, 2).serving = has_quorum;
         }
         check(|all| estrange(all, true), Warning, Some(3), "server 3 has data from another founding");

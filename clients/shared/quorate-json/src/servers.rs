@@ -191,7 +191,8 @@ impl<'a> From<&'a proto::Absence> for AbsenceDocument<'a> {
 
 impl<'a> From<&'a proto::ServerFigures> for FiguresDocument<'a> {
     fn from(figures: &'a proto::ServerFigures) -> FiguresDocument<'a> {
-        let (now, disk) = (SampleDocument::from(&figures.now.unwrap_or_default()), figures.storage.unwrap_or_default());
+        let now = SampleDocument::from(&figures.now.unwrap_or_default());
+        let disk = figures.storage.unwrap_or_default();
         let certificate = |proto::Certificate { api, expires_ms }: &'a proto::Certificate| CertificateDocument {
             api,
             expires_ms: *expires_ms,

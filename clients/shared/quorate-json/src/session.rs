@@ -79,7 +79,8 @@ impl<'a> From<&'a ListedSession> for SessionDocument<'a> {
 
 impl<'a> From<&'a SessionClient> for ClientDocument<'a> {
     fn from(client: &'a SessionClient) -> ClientDocument<'a> {
-        let (address, caller) = (client.address.as_deref(), client.caller.as_deref());
+        let address = client.address.as_deref();
+        let caller = client.caller.as_deref();
         let disconnected = client.is_disconnected;
         ClientDocument { server_id: client.server_id, api: &client.api, address, caller, disconnected }
     }

@@ -10,7 +10,9 @@ fn pieces_are_the_bytes_of_the_whole_document() {
         let data = patterns.map(|pattern| Bytes::from(pattern.repeat(bytes / pattern.len())));
         let expected = serde_json::to_vec(&data.each_ref().map(|data| data_text(Some(data)))).unwrap();
         for may_slice in [false, true] {
-            let (mut message, values, mut sent) = (Message::default(), Values::default(), Vec::new());
+            let mut message = Message::default();
+            let values = Values::default();
+            let mut sent = Vec::new();
             message.push_json_with(&data.each_ref().map(|data| values.text(Some(data))), &values);
             assert!(bytes <= SHARED_VALUE_BYTES || message.own_bytes() < 1024, "{bytes}");
             while !message.is_empty() {

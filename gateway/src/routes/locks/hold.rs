@@ -28,7 +28,9 @@ pub(super) fn encode(hold: &Hold) -> String {
 
 fn decode(text: &str, path: String) -> Option<Hold> {
     let mut bytes = Bytes::from(URL_SAFE_NO_PAD.decode(text).ok().filter(|bytes| bytes.len() == BYTES)?);
-    let (owns_session, hash, sequence) = (bytes.get_u8() == 1, bytes.get_u64(), bytes.get_u64());
+    let owns_session = bytes.get_u8() == 1;
+    let hash = bytes.get_u64();
+    let sequence = bytes.get_u64();
     let session = SessionCredential { session_id: bytes.get_u64(), secret: bytes };
     (hash == xxh3_64(path.as_bytes())).then_some(Hold { path, session, sequence, owns_session })
 }

@@ -39,7 +39,10 @@ pub fn bearer_token(headers: &HeaderMap) -> Result<Option<&str>, HeaderError> {
 /// else.
 pub fn basic_credentials(headers: &HeaderMap) -> Option<String> {
     let mut values = headers.get_all(AUTHORIZATION).iter();
-    let value = values.next().filter(|_| values.next().is_none())?;
+    let value = values.next()?;
+    if values.next().is_some() {
+        return None;
+    }
     let (scheme, encoded) = value.to_str().ok()?.trim().split_once(' ')?;
     if !scheme.eq_ignore_ascii_case("basic") {
         return None;

@@ -61,7 +61,8 @@ mod tests {
 
     #[test]
     fn allows_100_tokens_a_second() {
-        let (budget, start) = (VerificationBudget::default(), Instant::now());
+        let budget = VerificationBudget::default();
+        let start = Instant::now();
         let allowed = |milliseconds| {
             let now = start + Duration::from_millis(milliseconds);
             (0..150).filter(|_| budget.take_at(now)).count()
@@ -71,7 +72,8 @@ mod tests {
 
     #[test]
     fn allows_2_000_tokens_a_second_from_a_gateway() {
-        let (budget, now) = (VerificationBudget::for_gateway(), Instant::now());
+        let budget = VerificationBudget::for_gateway();
+        let now = Instant::now();
         assert_eq!((0..3_000).filter(|_| budget.take_at(now)).count(), 2_000);
     }
 }

@@ -241,8 +241,10 @@ impl AuthFile {
 
 impl RawIssuer {
     fn warning(&self, name: &str) -> Option<String> {
-        let claim =
-            self.scope_claim.as_ref().filter(|_| self.scope_required.is_none() && self.scope_prefix.is_none())?;
+        if self.scope_required.is_some() || self.scope_prefix.is_some() {
+            return None;
+        }
+        let claim = self.scope_claim.as_ref()?;
         Some(format!(
             "issuer.{name}: a token without a scope at {claim} asks for znode:read and znode:write: set scope_required \
              to true to give it only its grants, or to false if this is meant"
@@ -327,8 +329,9 @@ impl RawIssuer {
     }
 
     fn console_client(&self, audiences: &[String]) -> Result<Option<ConsoleClient>, String> {
-        let (secret, scopes, token) =
-            (self.console_client_secret.clone(), self.console_scopes.clone(), self.console_token);
+        let secret = self.console_client_secret.clone();
+        let scopes = self.console_scopes.clone();
+        let token = self.console_token;
         let ends_session = self.console_ends_session;
         match self.console_client_id.clone() {
             None if secret.is_none() && scopes.is_none() && token.is_none() && ends_session.is_none() => Ok(None),
@@ -337,7 +340,8 @@ impl RawIssuer {
                 Err("console_client_id: the console needs OpenID Connect Discovery, so remove `keys`".to_owned())
             }
             Some(id) => {
-                let (token, ends_session) = (token.unwrap_or_default(), ends_session.unwrap_or(true));
+                let token = token.unwrap_or_default();
+                let ends_session = ends_session.unwrap_or(true);
                 ConsoleClient::new(id, secret, scopes, token, audiences, ends_session).map(Some)
             }
         }
@@ -364,7 +368,8 @@ impl RawIssuer {
         };
         let url = url.map_err(|reason| format!("keys: {reason}"))?;
         let in_dir = |file: &Option<PathBuf>| file.as_ref().map(|file| dir.join(file));
-        let (ca, token_file) = (in_dir(&self.keys_ca), in_dir(&self.keys_token_file));
+        let ca = in_dir(&self.keys_ca);
+        let token_file = in_dir(&self.keys_token_file);
         Ok(KeySource::Remote(KeyLocation { url, openid_issuer, ca, token_file }))
     }
 }

@@ -208,7 +208,8 @@ impl Authenticator {
         check: impl Fn(&Rules) -> Result<(), AuthFileError> + Send + Sync + 'static,
     ) -> Result<Authenticator, AuthFileError> {
         tokens::crypto::install();
-        let (file, data_dir) = (file.to_owned(), data_dir.map(Path::to_owned));
+        let file = file.to_owned();
+        let data_dir = data_dir.map(Path::to_owned);
         let status = FileStatus::default();
         let of_named_files = status.clone();
         let rules = Rotating::<Arc<Rules>, AuthFileError>::load("auth file", &status, move |files, previous| {
@@ -216,7 +217,9 @@ impl Authenticator {
             let rules = Rules::load(&file, data_dir.as_deref(), &of_named_files, faults, files, previous)?;
             check(&rules)?;
             if previous.is_some() {
-                rules.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+                for warning in &rules.warnings {
+                    tracing::warn!("{warning}");
+                }
             }
             Ok(Arc::new(rules))
         })?;

@@ -43,7 +43,8 @@ impl<T: Clone + PartialEq + Send + Sync + 'static> NamedFile<T> {
         {
             return in_use.find(|known| known.path == path).cloned().ok_or(error);
         }
-        let (loaded, salvaged) = (path.to_owned(), path.to_owned());
+        let loaded = path.to_owned();
+        let salvaged = path.to_owned();
         let load = move |files: &mut FileList, _previous: Option<&Arc<T>>| {
             files.add(&loaded);
             read(&loaded).map(Arc::new)

@@ -59,7 +59,8 @@ impl Rights {
     /// The scopes of the caller before it has chosen among several tenants.
     #[must_use]
     pub fn scopes(&self) -> Scopes {
-        self.scopes_in(self.tenants.first().filter(|_| self.tenants.len() == 1).map(TenantName::as_str))
+        let only_tenant = if self.tenants.len() == 1 { self.tenants.first() } else { None };
+        self.scopes_in(only_tenant.map(TenantName::as_str))
     }
 
     /// Whether a caller that was made from earlier rights may still use its tenant.

@@ -113,7 +113,8 @@ impl Rules {
         changes: &Arc<RuleChanges>,
         on_file: impl Fn() + Clone + Send + 'static,
     ) -> JoinSet<()> {
-        let (mut tasks, announced) = (JoinSet::new(), Arc::clone(changes));
+        let mut tasks = JoinSet::new();
+        let announced = Arc::clone(changes);
         let on_file = move || {
             announced.announce();
             on_file();
@@ -122,7 +123,8 @@ impl Rules {
             match &issuer.keys {
                 Keys::File(file) => tasks.spawn(file.clone().keep_fresh(on_file.clone())),
                 Keys::Remote(keys) => {
-                    let (keys, changes) = (Arc::clone(keys), Arc::clone(changes));
+                    let keys = Arc::clone(keys);
+                    let changes = Arc::clone(changes);
                     tasks.spawn(async move { keys.keep_fresh(|| changes.announce()).await })
                 }
             };

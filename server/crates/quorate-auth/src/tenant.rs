@@ -78,7 +78,7 @@ impl VerifiedToken {
     /// Returns an ignored tenant that may be registered, although this server's registry does not have it.
     pub fn uncertain_tenant(&self) -> Option<&TenantName> {
         let IgnoredTenants { names, are_unknown } = &self.ignored_tenants;
-        names.first().filter(|_| !are_unknown.load(Ordering::Relaxed))
+        if are_unknown.load(Ordering::Relaxed) { None } else { names.first() }
     }
 
     /// Notes that the latest registry has none of the ignored tenants.

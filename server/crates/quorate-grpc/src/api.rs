@@ -61,7 +61,8 @@ impl Api {
         let started = Instant::now();
         let reflection = Reflection::new();
         let snapshots = Arc::new(SnapshotFiles::new(snapshots, config.backup_label, handles.flow.read_timeout()));
-        let (config, opened_sessions) = (Arc::new(config), OpenedSessions::default());
+        let config = Arc::new(config);
+        let opened_sessions = OpenedSessions::default();
         Api {
             handles,
             config,
@@ -105,7 +106,8 @@ impl Api {
         let api = self.clone();
         Box::pin(async move {
             if let Some(io) = accept_if_required(tls, stream, &shutdown).await {
-                let (client, identities) = (connection.peer(), subject::identities(&io));
+                let client = connection.peer();
+                let identities = subject::identities(&io);
                 let io = Probed::new(io, connection.prober().clone());
                 if let Err(error) = api.serve(io, connection, identities, shutdown).await {
                     tracing::debug!(%error, ?client, "connection failed");

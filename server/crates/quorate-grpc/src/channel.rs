@@ -149,8 +149,10 @@ impl Channel {
         match parsed.and_then(|parsed| self.call.build_request(parsed)) {
             Ok(mut request) => {
                 request.deadline_ms = request.deadline_ms.min(deadline_ms);
-                let (context, logged_op) = (ReplyContext::of(&request.op), LoggedOp::of(&request.op));
-                let (idempotency, received_ms) = (Idempotency::of(&request), published.now_ms());
+                let context = ReplyContext::of(&request.op);
+                let logged_op = LoggedOp::of(&request.op);
+                let idempotency = Idempotency::of(&request);
+                let received_ms = published.now_ms();
                 let tag = self.queue(PendingOperation::Sent { id, context, idempotency, logged_op, received_ms });
                 self.spans.extend(span.map(|span| (tag, span)));
                 outgoing.push((tag, request));

@@ -54,7 +54,8 @@ pub(super) async fn read_status(router: &Router, call: &Call) -> Result<(v1::Sta
     response.uptime_ms = u64::try_from(Instant::now().duration_since(*started).as_millis()).unwrap_or(u64::MAX);
     response.new_tenant_claims = router.auth_file().new_tenant_claims();
     response.time_ms = unix_ms(SystemTime::now());
-    let (own, is_serving) = (u32::from(handles.published.header().server.0), response.serving);
+    let own = u32::from(handles.published.header().server.0);
+    let is_serving = response.serving;
     response.connection_failures = handles.published.connection_failures();
     response.connection_failures.retain(|failure| failure.server_id != own || !is_serving);
     if let Some(storage) = &mut response.storage {
@@ -65,7 +66,8 @@ pub(super) async fn read_status(router: &Router, call: &Call) -> Result<(v1::Sta
 }
 
 async fn members(incoming: IncomingCall<'_>) -> Answer {
-    let (handles, config) = (Arc::clone(&incoming.router.handles), Arc::clone(&incoming.router.config));
+    let handles = Arc::clone(&incoming.router.handles);
+    let config = Arc::clone(&incoming.router.config);
     let handler = async move |call: Call, request: v1::MembersRequest| {
         let response =
             route::call_replica(&handles, &call, convert::members(request), convert::members_response).await?;
@@ -76,7 +78,8 @@ async fn members(incoming: IncomingCall<'_>) -> Answer {
 }
 
 async fn who_am_i(incoming: IncomingCall<'_>) -> Answer {
-    let (handles, names) = (Arc::clone(&incoming.router.handles), incoming.router.auth_file().issuers());
+    let handles = Arc::clone(&incoming.router.handles);
+    let names = incoming.router.auth_file().issuers();
     let handler = async move |call: Call, v1::WhoAmIRequest {}: v1::WhoAmIRequest| {
         let identity = |Identity { scheme, id }: &Identity| {
             // As in ZooKeeper, without the hash.
@@ -117,7 +120,7 @@ fn provider(Provider { name, issuer, client, endpoints }: Provider) -> v1::Provi
         accepts_id_tokens,
         authorization_endpoint,
         token_endpoint,
-        end_session_endpoint: end_session_endpoint.filter(|_| ends_session).unwrap_or_default(),
+        end_session_endpoint: if ends_session { end_session_endpoint.unwrap_or_default() } else { String::new() },
         sends_iss,
     }
 }
@@ -127,7 +130,8 @@ fn unix_ms(time: SystemTime) -> u64 {
 }
 
 async fn snapshot(incoming: IncomingCall<'_>) -> Answer {
-    let (handles, files) = (Arc::clone(&incoming.router.handles), Arc::clone(&incoming.router.snapshots));
+    let handles = Arc::clone(&incoming.router.handles);
+    let files = Arc::clone(&incoming.router.snapshots);
     let handler = async move |call: Call, request: v1::SnapshotRequest| {
         check_caller(&LocalOp::Snapshot.into(), "snapshot", &call, handles.audit.as_ref())?;
         files.send(&handles.inbox, &handles.published, &call, request).await
@@ -136,7 +140,8 @@ async fn snapshot(incoming: IncomingCall<'_>) -> Answer {
 }
 
 async fn report_backup(incoming: IncomingCall<'_>) -> Answer {
-    let (handles, has_scopes) = (Arc::clone(&incoming.router.handles), incoming.router.authenticator.is_some());
+    let handles = Arc::clone(&incoming.router.handles);
+    let has_scopes = incoming.router.authenticator.is_some();
     let handler = async move |call: Call, v1::ReportBackupRequest {}: v1::ReportBackupRequest| {
         check_caller(&LocalOp::Snapshot.into(), "snapshot", &call, handles.audit.as_ref())?;
         // Without an auth file every caller has the scope, and only the root's ACL says who may take backups.
@@ -154,7 +159,8 @@ async fn report_backup(incoming: IncomingCall<'_>) -> Answer {
 }
 
 async fn restore(incoming: IncomingCall<'_>) -> Answer {
-    let (handles, files) = (Arc::clone(&incoming.router.handles), Arc::clone(&incoming.router.snapshots));
+    let handles = Arc::clone(&incoming.router.handles);
+    let files = Arc::clone(&incoming.router.snapshots);
     let handler = async move |call: Call, requests| {
         let step = Update::Restore(Restore::Begin { backup: Zxid::ZERO });
         check_caller(&step.into(), "restore_begin", &call, handles.audit.as_ref())?;

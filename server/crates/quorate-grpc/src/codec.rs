@@ -100,7 +100,9 @@ impl Schema {
             let before: usize = types.iter().map(Vec::len).sum();
             let is_relevant =
                 |field: &Field| field.is_repeated || matches!(field.content, Content::Message(index) if !empty[index]);
-            types.iter_mut().for_each(|type_fields| type_fields.retain(is_relevant));
+            for type_fields in &mut types {
+                type_fields.retain(is_relevant);
+            }
             if types.iter().map(Vec::len).sum::<usize>() == before {
                 return Schema { by_name, types };
             }

@@ -284,7 +284,8 @@ impl CallAuthenticator {
         let caller = match found {
             Some((_, caller)) => Arc::clone(caller),
             None => {
-                let (identities, scopes) = (token.identities.clone(), token.rights.scopes_in(tenant));
+                let identities = token.identities.clone();
+                let scopes = token.rights.scopes_in(tenant);
                 let caller = Arc::new(Caller { identities, scopes, tenant: parse_tenant(tenant)? });
                 if known.by_token.len() == CALLERS_MAX {
                     known.by_token.pop_front();

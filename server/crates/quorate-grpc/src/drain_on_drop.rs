@@ -65,7 +65,10 @@ impl Body for DrainOnDrop {
 
 impl Drop for DrainOnDrop {
     fn drop(&mut self) {
-        let Some(mut body) = self.body.take().filter(|_| self.drains_on_drop) else { return };
+        let Some(mut body) = self.body.take() else { return };
+        if !self.drains_on_drop {
+            return;
+        }
         let mut bytes = 0;
         let mut draining = poll_fn(move |cx| {
             while bytes <= DRAINED_BYTES_MAX && !body.is_end_stream() {

@@ -287,7 +287,8 @@ fn shorten(text: &str, bytes_max: usize) -> Cow<'_, str> {
         return Cow::Borrowed(text);
     }
     let half = (bytes_max - GAP.len()) / 2;
-    let (mut head, mut tail) = (half, text.len() - half);
+    let mut head = half;
+    let mut tail = text.len() - half;
     while !text.is_char_boundary(head) {
         head -= 1;
     }

@@ -151,8 +151,9 @@ impl<H: StreamHandler> Exchange<H> {
         handler: H,
         outgoing: Outgoing,
     ) -> Result<Exchange<H>, Status> {
-        let (Handles { inbox, traffic, published, .. }, tenant) = (&*router.handles, handler.tenant());
-        let traffic = tenant.filter(|_| is_counted).map(|tenant| traffic.of(tenant));
+        let Handles { inbox, traffic, published, .. } = &*router.handles;
+        let tenant = handler.tenant();
+        let traffic = if is_counted { tenant.map(|tenant| traffic.of(tenant)) } else { None };
         let permit =
             StreamPermit::acquire(router, traffic.as_ref(), H::PURPOSE).map_err(|refused| error::plain(&refused))?;
         let (sender, receiver) = inbox.open_in(tenant, order);

@@ -19,7 +19,8 @@ use super::responses::Answer;
 use super::route;
 
 pub(super) async fn serve(incoming: IncomingCall<'_>) -> Answer {
-    let (handles, authenticator) = (&incoming.router.handles, incoming.router.auth_file());
+    let handles = &incoming.router.handles;
+    let authenticator = incoming.router.auth_file();
     let handler = async move |call: Call, v1::ExplainAccessRequest { path, identities, options }| {
         let path = parse_path(path).map_err(|refusal| error::refused(&refusal))?;
         let (rights, other) = if identities.is_empty() {

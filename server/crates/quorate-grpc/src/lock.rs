@@ -111,9 +111,11 @@ pub(super) fn serve(method: LockMethod, call: IncomingCall<'_>) -> BoxFuture<'_,
 
 /// Thousands of these calls may wait at once, so the steps around the wait are boxed.
 fn serve_acquire(call: IncomingCall<'_>) -> BoxFuture<'_, Answer> {
-    let (router, ends_with_token) = (call.router, true);
+    let router = call.router;
+    let ends_with_token = true;
     let mut link = call.link();
-    let (mut credentials, received) = (call.stream_credentials(ends_with_token), Box::pin(call.receive()));
+    let mut credentials = call.stream_credentials(ends_with_token);
+    let received = Box::pin(call.receive());
     let of_write = |failure: Failure| failure.into_status(&router.handles, Idempotency::RepeatableWrite);
     Box::pin(async move {
         let acquired = tokio::select! {
@@ -185,7 +187,8 @@ async fn acquire(router: &Router, mut call: Call, request: v1::AcquireRequest) -
         }
     };
     let session = v1::SessionCredential { session_id: session.0.0, secret: Bytes::copy_from_slice(&session.1.0) };
-    let (sequence, owns_session) = (id.sequence, whole.session.is_none());
+    let sequence = id.sequence;
+    let owns_session = whole.session.is_none();
     let precondition = Some(v1::check_request::Precondition::Mzxid(held.token.0));
     Ok(v1::AcquireResponse {
         header: Some(reply_header(&router.handles.published.header())),

@@ -35,7 +35,8 @@ async fn list_servers(incoming: IncomingCall<'_>) -> Answer {
             tokio::join!(read_status(router, &call), monitor::servers(&router.handles, history_ms, call.deadline_ms));
         let (status, reconfiguring) = status?;
         for &v1::Member { server_id, .. } in &status.members {
-            let (reason, text) = (v1::AbsenceReason::NoAnswer.into(), "it is not a member yet".to_owned());
+            let reason = v1::AbsenceReason::NoAnswer.into();
+            let text = "it is not a member yet".to_owned();
             let absence = Some(v1::Absence { server_id, reason, text });
             servers.entry(server_id).or_insert(v1::Server { server_id, figures: None, absence });
         }

@@ -59,8 +59,9 @@ impl Call {
         if !headers.contains_key(&SESSION_ID) && !headers.contains_key(&SESSION_SECRET) {
             return Ok(());
         }
-        let (metadata, id_name, secret_name) =
-            (MetadataMap::from_headers(headers), SESSION_ID.as_str(), SESSION_SECRET.as_str());
+        let metadata = MetadataMap::from_headers(headers);
+        let id_name = SESSION_ID.as_str();
+        let secret_name = SESSION_SECRET.as_str();
         let id = metadata.get(id_name).ok_or_else(|| Refusal::bad(id_name, "missing"))?;
         let secret = metadata.get_bin(secret_name).ok_or_else(|| Refusal::bad(secret_name, "missing"))?;
         let id =
@@ -91,8 +92,9 @@ impl Call {
             deadline_ms: self.deadline_ms,
         };
         let forwarded_for = forwarded_for(options.as_ref()).or(self.forwarded_for);
-        if let Some(origin) =
-            request.origin.as_mut().filter(|_| forwarded_for.is_some() && self.origin.audited().is_some())
+        if let Some(origin) = request.origin.as_mut()
+            && forwarded_for.is_some()
+            && self.origin.audited().is_some()
         {
             Arc::make_mut(origin).forwarded_for = forwarded_for;
         }

@@ -51,7 +51,9 @@ fn insert_values(frame: &[u8], other: &[u8], taken: Vec<Option<Bytes>>) -> VecDe
     let mut whole = Expanded { own: vec![0], values: Vec::new() };
     whole.own.put_u32(message.bytes().try_into().expect("all limits of messages are far below 4 GiB"));
     whole.append(message);
-    let (own, mut start, mut parts) = (Bytes::from(whole.own), 0, VecDeque::new());
+    let own = Bytes::from(whole.own);
+    let mut start = 0;
+    let mut parts = VecDeque::new();
     for (place, value) in whole.values {
         parts.extend([own.slice(start..place), value]);
         start = place;
@@ -80,7 +82,8 @@ impl Expanded {
 
 /// Expands a message or a value in `frame`. Takes its `values`, which have their places in `frame`.
 fn expand(frame: &[u8], range: Range<usize>, values: &mut VecDeque<(usize, Bytes)>) -> Result<Expanded, DecodeError> {
-    let (mut expanded, mut rest) = (Expanded::default(), &frame[range.clone()]);
+    let mut expanded = Expanded::default();
+    let mut rest = &frame[range.clone()];
     if values.front().is_some_and(|(place, _)| *place == range.start) {
         expanded.values.extend(values.pop_front().map(|(_, value)| (0, value)));
         return Ok(expanded);

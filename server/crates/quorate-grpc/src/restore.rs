@@ -157,7 +157,8 @@ impl RestoreUpload {
     }
 
     async fn begin(&mut self, header: &SnapshotHeader) -> Result<(), Status> {
-        let (source, target) = (header.cluster_id, self.handles.published.header().cluster);
+        let source = header.cluster_id;
+        let target = self.handles.published.header().cluster;
         if source != target && !self.force_cluster {
             let detail = format!(
                 "the backup is from ensemble {source}, but this is {target}; set `force_cluster` (--force-cluster) to \

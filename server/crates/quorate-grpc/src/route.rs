@@ -157,8 +157,9 @@ pub(super) async fn replica_reply(
     let request = parsed
         .and_then(|parsed| call.build_request(parsed))
         .map_err(|refusal| error::refused_with_options(&refusal, handles.published.header()))?;
-    let (context, idempotency, logged_op) =
-        (ReplyContext::of(&request.op), Idempotency::of(&request), LoggedOp::of(&request.op));
+    let context = ReplyContext::of(&request.op);
+    let idempotency = Idempotency::of(&request);
+    let logged_op = LoggedOp::of(&request.op);
     let limited = error::limited_field(&request.op);
     let mut answer = handles.inbox.call(request).await;
     if let Some(tenant) = &call.caller.tenant {

@@ -32,7 +32,8 @@ pub(super) struct SearchStream {
 
 /// Adds the request for the replica to `outgoing`, and returns the handler of the stream.
 pub(super) fn begin(call: Call, request: v1::SearchRequest, outgoing: &mut Outgoing) -> Result<SearchStream, Refusal> {
-    let (top, limit) = (request.path.clone(), if request.limit == 0 { LIMIT } else { request.limit });
+    let top = request.path.clone();
+    let limit = if request.limit == 0 { LIMIT } else { request.limit };
     let (parsed, search) = convert::search(request)?;
     outgoing.push((Tag(0), call.build_request(parsed)?));
     Ok(SearchStream { tenant: call.caller.tenant.clone(), search, top, remaining: limit as usize, unsent: None })
@@ -78,7 +79,8 @@ impl StreamHandler for SearchStream {
         let matches: Vec<_> = nodes.into_iter().take(self.remaining).map(|node| self.to_match(node)).collect();
         self.remaining -= matches.len();
         let response = self.unsent.get_or_insert_default();
-        (response.zxid, response.truncated) = (zxid.0, truncated);
+        response.zxid = zxid.0;
+        response.truncated = truncated;
         response.matches.extend(matches);
         if truncated { ControlFlow::Break(Ok(())) } else { ControlFlow::Continue(()) }
     }

@@ -98,7 +98,8 @@ impl SnapshotFiles {
         let mut copy = run_blocking(inbox, zxid, open).await?;
         copy.counts_mut()[LABEL_COUNT] = self.label;
         let digest = Bytes::copy_from_slice(&copy.footer().digest.to_be_bytes());
-        let (bytes, znodes) = (copy.file_bytes(), copy.footer().counts[0]);
+        let bytes = copy.file_bytes();
+        let znodes = copy.footer().counts[0];
         let header = Some(route::reply_header(&published.header()));
         let head = v1::SnapshotHead { header, zxid: zxid.0, bytes, digest, znodes };
         slot.park(copy);

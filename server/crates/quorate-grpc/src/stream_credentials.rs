@@ -61,9 +61,10 @@ impl StreamCredentials {
         headers: &HeaderMap,
         ends_with_token: bool,
     ) -> StreamCredentials {
-        let (proof, caller) = (credentials.proof(), Arc::clone(&credentials.caller));
+        let proof = credentials.proof();
+        let caller = Arc::clone(&credentials.caller);
         authenticator.metrics().callers().stream_opened(proof);
-        let text = bearer_token(headers).ok().flatten().filter(|_| ends_with_token);
+        let text = if ends_with_token { bearer_token(headers).ok().flatten() } else { None };
         let lease = credentials.token.as_ref().zip(text).map(|(verified, text)| Lease {
             token: HeldToken::new(text, Arc::clone(verified)),
             expired: Box::pin(tokio::time::sleep(verified.remaining())),

@@ -41,7 +41,8 @@ pub(super) struct Executor;
 
 impl<F: Future<Output = ()> + Send + 'static> hyper::rt::Executor<F> for Executor {
     fn execute(&self, call: F) {
-        let (mut call, mut closer) = (Box::pin(call), None::<Closer>);
+        let mut call = Box::pin(call);
+        let mut closer = None::<Closer>;
         time_shared::spawn(poll_fn(move |cx| {
             // A closed call has one more turn, to tell the reason to a client that still reads.
             let is_last_turn = closer.as_ref().is_some_and(|closer| closer.stream.token().is_cancelled());
@@ -49,12 +50,16 @@ impl<F: Future<Output = ()> + Send + 'static> hyper::rt::Executor<F> for Executo
             (polled, closer) =
                 CLOSER.sync_scope(RefCell::new(closer.take()), || (call.as_mut().poll(cx), CLOSER.with(RefCell::take)));
             if polled.is_ready() || is_last_turn && closer.as_ref().is_some_and(|closer| closer.stream.ends_alone()) {
-                closer.take().into_iter().for_each(Closer::finish);
+                if let Some(closer) = closer.take() {
+                    closer.finish();
+                }
                 return Poll::Ready(());
             }
             if is_last_turn {
                 // The call ends with its connection. If it were dropped now, the client could get a reset first.
-                closer.iter().for_each(|closer| closer.connection.abort());
+                if let Some(closer) = &closer {
+                    closer.connection.abort();
+                }
             } else if closer.as_mut().is_some_and(|closer| closer.closed.as_mut().poll(cx).is_ready()) {
                 cx.waker().wake_by_ref();
             }

@@ -83,7 +83,8 @@ async fn change_and_read(
     let scopes = call.caller.scopes.union(Scopes::CLUSTER_READ);
     let reader = Caller { scopes, ..Caller::clone(&call.caller) };
     let mut read = Request::new(LocalOp::Tenants(TenantQuery::One(name)), Arc::new(reader));
-    (read.min_zxid, read.deadline_ms) = (changed.zxid, call.deadline_ms);
+    read.min_zxid = changed.zxid;
+    read.deadline_ms = call.deadline_ms;
     let found = handles.inbox.call(read).await;
     let header = Some(route::reply_header(&handles.published.header()));
     let response = found.response.and_then(|reply| {

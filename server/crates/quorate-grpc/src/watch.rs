@@ -114,7 +114,9 @@ impl WatchStream {
 
     fn push_item(&mut self, watches: &[WatchId], item: WatchItem) {
         if matches!(item, WatchItem::Synced(_) | WatchItem::Canceled { .. }) {
-            watches.iter().for_each(|id| _ = self.unsynced.remove(id));
+            for id in watches {
+                self.unsynced.remove(id);
+            }
         }
         let item = Some(convert::watch_item_content(self.tenant(), item));
         self.items.push(Item { watch_ids: self.id_encoder.encode(watches), item });
@@ -310,7 +312,9 @@ mod tests {
 
     #[test]
     fn request_after_a_failed_start_waits_for_the_end_of_the_active_watch() {
-        let (published, mut watch, mut outgoing) = (published(), Watch::new(Call::anonymous()), Outgoing::new());
+        let published = published();
+        let mut watch = Watch::new(Call::anonymous());
+        let mut outgoing = Outgoing::new();
         let create = v1::WatchCreate { path: "/a".into(), ..Default::default() };
         let create = v1::WatchRequest { action: Some(Action::Create(create)) };
         // The second start fails, so the API cancels the first watch. The third start waits for the reply to the
@@ -334,7 +338,8 @@ mod tests {
         // Each malformed watch adds an item. The requests for a watch wait until its start has a reply.
         for path in ["relative", "/a"] {
             let mut watch = Watch::new(Call::anonymous());
-            let (mut requests, mut outgoing) = (0, Outgoing::new());
+            let mut requests = 0;
+            let mut outgoing = Outgoing::new();
             while watch.is_ready() {
                 assert!(requests <= UNSENT_MAX, "the stream still reads after {requests} requests");
                 let create = v1::WatchCreate { path: path.into(), ..Default::default() };

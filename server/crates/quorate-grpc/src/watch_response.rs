@@ -72,7 +72,9 @@ impl WatchIdEncoder {
             self.last.clear();
             self.last.extend_from_slice(ids);
             let mut encoded = Vec::with_capacity(2 * ids.len());
-            ids.iter().for_each(|id| prost::encoding::encode_varint(id.0, &mut encoded));
+            for id in ids {
+                prost::encoding::encode_varint(id.0, &mut encoded);
+            }
             self.encoded = encoded.into();
         }
         self.encoded.clone()

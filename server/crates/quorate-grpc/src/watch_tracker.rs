@@ -49,7 +49,9 @@ impl WatchTracker {
     }
 
     pub(super) fn cancel_all(&mut self, call: &Call, outgoing: &mut Outgoing) {
-        self.active.clone().into_iter().for_each(|id| self.cancel(id, call, outgoing));
+        for id in self.active.clone() {
+            self.cancel(id, call, outgoing);
+        }
     }
 
     /// Called when the gRPC API rejects a new watch. Returns the final item of the watch, with the error. Returns
@@ -304,7 +306,8 @@ mod tests {
     fn id_can_be_reused_before_end_is_reported() {
         let mut fixture = Fixture::new();
         fixture.start(ID);
-        let (cancel, second) = (fixture.cancel(ID), fixture.create(ID));
+        let cancel = fixture.cancel(ID);
+        let second = fixture.create(ID);
         fixture.end(ID, None);
         fixture.succeed(cancel);
         assert!(!fixture.watches.is_empty());
@@ -357,7 +360,9 @@ mod tests {
         let behind = Error::new(Code::Unavailable, "behind");
         let mut fixture = Fixture::new();
         fixture.start(ID);
-        let (second, cancel, third) = (fixture.create(ID), fixture.cancel(ID), fixture.create(ID));
+        let second = fixture.create(ID);
+        let cancel = fixture.cancel(ID);
+        let third = fixture.create(ID);
         assert_eq!(fixture.fail(second, &behind), None);
         assert_eq!(fixture.last_tag(), third, "the client's request already cancels the first watch");
         assert_eq!(fixture.end(ID, None), Some(behind));

@@ -131,7 +131,9 @@ impl FromLeader {
     /// # Errors
     /// [`DecodeError::Truncated`] until the whole packet has arrived.
     pub fn decode(reader: &mut Reader<'_>) -> Result<FromLeader, DecodeError> {
-        let (kind, zxid, data) = (reader.i32()?, Zxid(reader.u64()?), reader.buffer()?.unwrap_or_default());
+        let kind = reader.i32()?;
+        let zxid = Zxid(reader.u64()?);
+        let data = reader.buffer()?.unwrap_or_default();
         let _identities = reader.vec(8, |reader| Ok((reader.text()?, reader.text()?)))?;
         Ok(match kind {
             LEADER_INFO => FromLeader::LeaderInfo(zxid),
@@ -160,7 +162,8 @@ impl<'a> AuthPacket<'a> {
     /// # Errors
     /// [`DecodeError::Truncated`] until the whole packet has arrived.
     pub fn decode(reader: &mut Reader<'a>) -> Result<AuthPacket<'a>, DecodeError> {
-        let (magic, status) = (reader.u64()?, reader.i32()?);
+        let magic = reader.u64()?;
+        let status = reader.i32()?;
         let status = match (magic, status) {
             (AUTH_MAGIC, 0) => AuthStatus::InProgress,
             (AUTH_MAGIC, 1) => AuthStatus::Success,

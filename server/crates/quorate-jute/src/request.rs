@@ -197,7 +197,9 @@ impl<'a> SetWatches<'a> {
         out.put_u64(self.relative_zxid.0);
         for paths in [&self.data, &self.exist, &self.child].into_iter().chain(self.persistent.iter().flatten()) {
             out.put_count(Some(paths.len()));
-            paths.iter().for_each(|path| out.put_text(*path));
+            for path in paths {
+                out.put_text(*path);
+            }
         }
     }
 }
@@ -320,7 +322,9 @@ impl<'a> Request<'a> {
                 MultiHeader::END.encode(out);
             }
             Request::Reconfig { joining, leaving, new_members, current } => {
-                [joining, leaving, new_members].into_iter().for_each(|text| out.put_text(*text));
+                for text in [joining, leaving, new_members] {
+                    out.put_text(*text);
+                }
                 out.put_i64(*current);
             }
             Request::CheckWatches { path, kind }

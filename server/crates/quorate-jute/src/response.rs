@@ -207,7 +207,9 @@ impl<'a> Response<'a> {
                 out.put_stat(stat);
             }
             Response::Multi(results) => {
-                results.iter().for_each(|result| result.encode(out));
+                for result in results {
+                    result.encode(out);
+                }
                 MultiHeader::END.encode(out);
             }
             Response::Count(count) => out.put_i32(*count),
@@ -226,7 +228,9 @@ impl<'a> Response<'a> {
 
 fn put_texts(texts: &[Text<'_>], out: &mut BytesMut) {
     out.put_count(Some(texts.len()));
-    texts.iter().for_each(|text| out.put_text(*text));
+    for text in texts {
+        out.put_text(*text);
+    }
 }
 
 /// The part of a notification after its header (`WatcherEvent`).
@@ -246,7 +250,8 @@ impl<'a> Notification<'a> {
 
     /// Decodes the part of a notification that follows the [`ReplyHeader`].
     pub fn decode(reader: &mut Reader<'a>) -> Result<Notification<'a>, DecodeError> {
-        let (kind, _state) = (reader.i32()?, reader.i32()?);
+        let kind = reader.i32()?;
+        let _state = reader.i32()?;
         Ok(Notification { kind, path: reader.text()? })
     }
 

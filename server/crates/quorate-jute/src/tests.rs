@@ -273,7 +273,9 @@ proptest! {
     ) {
         let texts = || paths.iter().map(|path| path.as_str().into()).collect::<Vec<_>>();
         let persistent = with_persistent.then(|| [texts(), texts()]);
-        let (data, exist, child) = (texts(), Vec::new(), texts());
+        let data = texts();
+        let exist = Vec::new();
+        let child = texts();
         let watches = SetWatches { relative_zxid: Zxid(zxid), data, exist, child, persistent };
         let request = Request::SetWatches(watches);
         let mut out = BytesMut::new();

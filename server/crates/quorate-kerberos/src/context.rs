@@ -25,8 +25,11 @@ impl Context {
 
     /// Verifies the ticket of a client. Returns its principal, and the proof of the server, which may be empty.
     pub(crate) fn accept(&mut self, server: &Credentials, ticket: &[u8]) -> Result<(String, Vec<u8>), Error> {
-        let (accept, ticket) = (Library::loaded().accept_sec_context, Bytes::new(ticket));
-        let (mut client, mut proof, keys) = (Name::none(), Output::default(), server.handle);
+        let accept = Library::loaded().accept_sec_context;
+        let ticket = Bytes::new(ticket);
+        let mut client = Name::none();
+        let mut proof = Output::default();
+        let keys = server.handle;
         // SAFETY: the handles are of a context or null, and of credentials.
         let status = check(|minor| unsafe {
             accept(minor, &mut self.0, keys, &ticket, null_mut(), &mut client.0, None, &mut proof, None, None, None)
@@ -39,7 +42,8 @@ impl Context {
 
     /// The principal in the keytab whose key has opened the ticket.
     pub(crate) fn server(&self) -> Result<String, Error> {
-        let (inquire, mut name) = (Library::loaded().inquire_context, Name::none());
+        let inquire = Library::loaded().inquire_context;
+        let mut name = Name::none();
         // SAFETY: the handle is of a context, or null, which is an error.
         check(|minor| unsafe { inquire(minor, self.0, None, &mut name.0, None, None, None, None, None) })?;
         name.to_text()
@@ -47,8 +51,12 @@ impl Context {
 
     /// Without a proof of the server, returns the ticket for it. With one, verifies it, and returns no bytes.
     pub(crate) fn initiate(&mut self, client: &Credentials, server: &str, proof: &[u8]) -> Result<Vec<u8>, Error> {
-        let (initiate, name, input) = (Library::loaded().init_sec_context, Name::new(server)?, Bytes::new(proof));
-        let (mut ticket, own, oid) = (Output::default(), client.handle, &Oid::KERBEROS);
+        let initiate = Library::loaded().init_sec_context;
+        let name = Name::new(server)?;
+        let input = Bytes::new(proof);
+        let mut ticket = Output::default();
+        let own = client.handle;
+        let oid = &Oid::KERBEROS;
         // SAFETY: the handles are of credentials, of a context or null, and of a name.
         let status = check(|minor| unsafe {
             initiate(minor, own, &mut self.0, name.0, oid, FLAGS, 0, null_mut(), &input, None, &mut ticket, None, None)
@@ -61,7 +69,8 @@ impl Context {
 
     /// Signs a message.
     pub(crate) fn wrap(&mut self, message: &[u8]) -> Result<Vec<u8>, Error> {
-        let (message, mut token) = (Bytes::new(message), Output::default());
+        let message = Bytes::new(message);
+        let mut token = Output::default();
         // SAFETY: the handle is of a context, or null, which is an error.
         check(|minor| unsafe { (Library::loaded().wrap)(minor, self.0, 0, 0, &message, None, &mut token) })?;
         Ok(token.to_vec())
@@ -70,7 +79,8 @@ impl Context {
     /// Returns the message that the other side has signed.
     pub(crate) fn verify(&mut self, token: &[u8]) -> Result<Vec<u8>, Error> {
         // The library rotates the bytes of a token in place (RFC 4121, section 4.2.5).
-        let (mut copy, mut message) = (token.to_vec(), Output::default());
+        let mut copy = token.to_vec();
+        let mut message = Output::default();
         let token = Bytes::writable(&mut copy);
         // SAFETY: the handle is of a context, or null, which is an error.
         check(|minor| unsafe { (Library::loaded().unwrap)(minor, self.0, &token, &mut message, None, None) })?;

@@ -58,7 +58,8 @@ impl Credentials {
 
     /// The library looks for tickets only when it is asked about them.
     fn with_valid_ticket(self) -> Result<Credentials, Error> {
-        let (inquire, mut name) = (Library::loaded().inquire_cred, Name::none());
+        let inquire = Library::loaded().inquire_cred;
+        let mut name = Name::none();
         // SAFETY: the handle is of credentials.
         check(|minor| unsafe { inquire(minor, self.handle, &mut name.0, Some(&mut 0), None, None) })?;
         Ok(self)
@@ -81,7 +82,8 @@ fn acquire(principal: Option<&str>, usage: c_int, store: &[(&CStr, Option<&str>)
     let values = values.map_err(|_error| Error::Exchange("the name of a keytab or a ticket cache has a null byte"))?;
     let pairs: Vec<_> = values.iter().map(|(key, value)| [key.as_ptr(), value.as_ptr()]).collect();
     let store = (!pairs.is_empty()).then_some(KeyValues { count: pairs.len() as u32, elements: pairs.as_ptr() });
-    let (mechanisms, mut handle) = (OidSet { count: 1, elements: &Oid::KERBEROS }, null_mut());
+    let mechanisms = OidSet { count: 1, elements: &Oid::KERBEROS };
+    let mut handle = null_mut();
     // SAFETY: `name` is a name or null, and `store` points into `pairs` and `values`, which outlive the call.
     check(|minor| unsafe {
         (library.acquire_cred_from)(

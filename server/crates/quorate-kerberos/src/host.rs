@@ -12,14 +12,17 @@ pub(crate) struct Host(Handle);
 impl Host {
     /// Returns `None` without the library, or if `krb5.conf` is malformed.
     pub(crate) fn open() -> Option<Host> {
-        let (library, mut handle) = (Library::get().ok()?, null_mut());
+        let library = Library::get().ok()?;
+        let mut handle = null_mut();
         // SAFETY: the argument is a reference.
         (unsafe { (library.init_context)(&mut handle) } == 0).then(|| Host(handle))
     }
 
     /// Returns the realm that the section `domain_realm` has for a host name.
     pub(crate) fn realm_of(&self, host: &str) -> Option<String> {
-        let (library, host, mut realms) = (Library::loaded(), CString::new(host).ok()?, null_mut());
+        let library = Library::loaded();
+        let host = CString::new(host).ok()?;
+        let mut realms = null_mut();
         // SAFETY: after a success, `realms` is a list with at least one text, which is copied before it is released.
         let realm = unsafe {
             if (library.get_host_realm)(self.0, host.as_ptr(), &mut realms) != 0 {
@@ -33,7 +36,8 @@ impl Host {
     }
 
     pub(crate) fn destroy_cache(&self, name: &str) {
-        let (library, mut cache) = (Library::loaded(), null_mut());
+        let library = Library::loaded();
+        let mut cache = null_mut();
         let Ok(name) = CString::new(name) else { return };
         // SAFETY: after a success, `cache` is a cache, which the second call releases.
         unsafe {

@@ -25,7 +25,8 @@ impl Initiator {
     /// # Errors
     /// If the KDC gives no ticket.
     pub fn begin(client: Credentials, server: &str) -> Result<(Initiator, Vec<u8>), Error> {
-        let (server, mut context) = (complete(server), Context::new());
+        let server = complete(server);
+        let mut context = Context::new();
         let ticket = context.initiate(&client, &server, &[])?;
         Ok((Initiator { context, client, server, awaited: Awaited::Proof }, ticket))
     }

@@ -64,7 +64,9 @@ impl Name {
     /// A principal without a realm is in the default realm.
     pub(crate) fn new(principal: &str) -> Result<Name, Error> {
         let library = Library::get()?;
-        let (text, mut imported, mut name) = (Bytes::new(principal.as_bytes()), Name::none(), Name::none());
+        let text = Bytes::new(principal.as_bytes());
+        let mut imported = Name::none();
+        let mut name = Name::none();
         // SAFETY: all arguments are references.
         check(|minor| unsafe { (library.import_name)(minor, &text, &Oid::PRINCIPAL, &mut imported.0) })?;
         // SAFETY: `imported` is a name.
@@ -74,7 +76,8 @@ impl Name {
 
     /// Returns the principal with its realm.
     pub(crate) fn to_text(&self) -> Result<String, Error> {
-        let (library, mut text) = (Library::get()?, Output::default());
+        let library = Library::get()?;
+        let mut text = Output::default();
         // SAFETY: the handle is a name, or null, which is an error.
         check(|minor| unsafe { (library.display_name)(minor, self.0, &mut text, None) })?;
         String::from_utf8(text.to_vec()).map_err(|_error| Error::Exchange("the name of a principal is not in UTF-8"))

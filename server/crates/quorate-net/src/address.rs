@@ -4,7 +4,7 @@
 pub fn port_of(address: &str) -> Option<u16> {
     let (host, port) = address.rsplit_once(':')?;
     let is_host = !host.is_empty() && (!host.contains(':') || host.starts_with('[') && host.ends_with(']'));
-    port.parse().ok().filter(|_| is_host)
+    if is_host { port.parse().ok() } else { None }
 }
 
 /// Formats `host:port`, with brackets around an IPv6 address.

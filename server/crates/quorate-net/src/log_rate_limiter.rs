@@ -76,7 +76,8 @@ mod tests {
 
     #[test]
     fn suppresses_repeated_and_excess_messages() {
-        let (log_limiter, now) = (LogRateLimiter::default(), Instant::now());
+        let log_limiter = LogRateLimiter::default();
+        let now = Instant::now();
         assert!(log_limiter.allow("a".to_owned(), now));
         assert!(!log_limiter.allow("a".to_owned(), now));
         assert!(log_limiter.allow("b".to_owned(), now));
@@ -87,7 +88,8 @@ mod tests {
 
     #[test]
     fn client_cannot_suppress_messages_about_others() {
-        let (log_limiter, now) = (LogRateLimiter::default(), Instant::now());
+        let log_limiter = LogRateLimiter::default();
+        let now = Instant::now();
         let [client, other] = [1, 2].map(|host| IpAddr::from([192, 0, 2, host]));
         let count = |now| (0..1_000).filter(|i| log_limiter.allow_about(client, &i.to_string(), now)).count();
         assert_eq!(count(now), ADDRESS_MESSAGES_MAX);

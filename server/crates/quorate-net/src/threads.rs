@@ -84,9 +84,11 @@ impl ApiThreads {
     /// Starts `count` threads. Must be called in the runtime of the main thread.
     pub fn start(count: usize) -> io::Result<ApiThreads> {
         assert!(count <= THREADS_MAX, "{count} threads are more than {THREADS_MAX}");
-        let (stop, running) = (CancellationToken::new().drop_guard(), TaskTracker::new());
+        let stop = CancellationToken::new().drop_guard();
+        let running = TaskTracker::new();
         let start = |number| {
-            let (stop, running) = (stop.token().clone(), running.token());
+            let stop = stop.token().clone();
+            let running = running.token();
             let runtime = start_runtime(name(number), Builder::enable_all, move |runtime| {
                 NUMBER.set(number);
                 runtime.block_on(stop.cancelled());
@@ -126,7 +128,8 @@ impl ApiThreads {
     pub fn spawn_connection(&self, stream: TcpStream, serve: ServeOnce) {
         let Some(thread) = self.choose() else { return time_shared::spawn(serve(stream)) };
         // A socket wakes the runtime with which it is registered.
-        let (stream, counted) = (stream.into_std(), thread.connections.token());
+        let stream = stream.into_std();
+        let counted = thread.connections.token();
         thread.runtime.spawn(async move {
             match stream.and_then(TcpStream::from_std) {
                 Ok(stream) => _ = time_shared::TimeShared::new(Contained::new(serve(stream))).await,

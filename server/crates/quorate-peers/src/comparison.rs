@@ -40,7 +40,8 @@ impl<'a> Comparison<'a> {
 
     /// More bytes have arrived, but no whole message.
     pub(super) fn on_arriving(&mut self, (now, bytes): (Instant, u64)) {
-        let (time, bytes) = (now - self.last_message.0, bytes - self.last_message.1);
+        let time = now - self.last_message.0;
+        let bytes = bytes - self.last_message.1;
         let filler_bytes = FILLER_BYTES_MIN.max((RATIO * bytes as f64 / time.as_secs_f64()) as u32);
         if time >= SLOW_MESSAGE && now >= self.next_at && filler_bytes <= FILLER_BYTES_MAX {
             self.next_at = now + INTERVAL;

@@ -131,7 +131,8 @@ impl Purpose<'_> {
                 codec::put(&v1::SessionRequest { body }, out);
             }
             Purpose::Snapshot { session_token, zxid, offset, checksum } => {
-                let (hello, acknowledges) = (Some(hello), true);
+                let hello = Some(hello);
+                let acknowledges = true;
                 codec::put(&v1::SnapshotRequest { hello, session_token, zxid, acknowledges, offset, checksum }, out);
             }
             Purpose::Query(question) => {
@@ -175,7 +176,8 @@ pub(super) async fn dial(shared: &Shared, to: ServerId, purpose: Purpose<'_>) ->
     if let Some(failure) = &failure
         && shared.log_limiter.allow(format!("{to} {}", failure.reason), std::time::Instant::now())
     {
-        let (kind, error) = (purpose.kind(), &failure.reason);
+        let kind = purpose.kind();
+        let error = &failure.reason;
         match failure.running {
             true => tracing::warn!(peer = %to, %kind, %error, "peer handshake failed: see `quorate status`"),
             false => tracing::info!(peer = %to, %kind, %error, "peer unreachable: see `quorate status`"),
@@ -199,7 +201,8 @@ pub(super) async fn dial_quietly(
 pub(super) async fn try_reach_this_server(shared: &Shared, name: &str) -> bool {
     shared.names.refresh(name);
     shared.names.wait_for(name).await;
-    let (to, names) = (shared.identity.server, [name.to_owned()]);
+    let to = shared.identity.server;
+    let names = [name.to_owned()];
     let route = Route::new(to, shared.timing);
     shared.own_calls.fetch_add(1, Ordering::SeqCst);
     let dialed = Dial { shared, route: &route, to, purpose: Purpose::Link }.at_names(&names).await;
@@ -222,15 +225,23 @@ impl Dial<'_> {
     async fn at_names(self, names: &[String]) -> Result<(Call, Dialed), DialError> {
         let Shared { names: resolver, timing, .. } = self.shared;
         let newest = names.first().ok_or(DialError::NoAddress)?;
-        let refresh = || names.iter().for_each(|name| resolver.refresh(name));
+        let refresh = || {
+            for name in names {
+                resolver.refresh(name);
+            }
+        };
         refresh();
         if resolver.addresses(newest).is_empty() {
             // A slower lookup goes on. The link is dialed again when it has found an address.
             let _ = timeout(timing.dial, resolver.wait_for(newest)).await;
         }
-        let (mut tried, mut failed, mut errors) = (Vec::new(), Vec::new(), Vec::new());
-        let (mut running, repeat_until) = (FuturesUnordered::new(), Instant::now() + self.route.dial_limit());
-        let (mut start_at, mut refresh_at) = (Instant::now(), Instant::now() + timing.dial);
+        let mut tried = Vec::new();
+        let mut failed = Vec::new();
+        let mut errors = Vec::new();
+        let mut running = FuturesUnordered::new();
+        let repeat_until = Instant::now() + self.route.dial_limit();
+        let mut start_at = Instant::now();
+        let mut refresh_at = Instant::now() + timing.dial;
         loop {
             let found = resolver.found.notified();
             let mut targets = Vec::new();
@@ -292,7 +303,8 @@ impl Dial<'_> {
         let (socket, connect) = connected.map_err(|source| DialError::Connect { address, source })?;
         // The first connection to a server is all that is known about its distance.
         let limit = limit.max(self.shared.timing.dial + ROUND_TRIPS * connect);
-        let (arrived, began) = (socket.arrived(), Instant::now());
+        let arrived = socket.arrived();
+        let began = Instant::now();
         let mut handshake = pin!(self.handshake(name, address, socket, connect));
         for _ in 0..limits::HANDSHAKE_STEPS_MAX {
             let bytes = arrived.bytes();

@@ -193,7 +193,10 @@ mod tests {
         check(|reply| reply.server_id = 3, Err(HelloRefusal::Server { wanted: 1, found: 3 }));
         check(|reply| reply.refusal = 5, Err(HelloRefusal::Snapshot));
         check(
-            |reply| (reply.refusal, reply.detail) = (6, "no such host".to_owned()),
+            |reply| {
+                reply.refusal = 6;
+                reply.detail = "no such host".to_owned();
+            },
             Err(HelloRefusal::Certificate("no such host".to_owned())),
         );
         check(|reply| reply.refusal = 4, Err(HelloRefusal::RejectedByPeer(4)));

@@ -79,7 +79,8 @@ pub(super) async fn maintain(shared: &Shared, peer: ServerId, link: &Link) {
     let mut is_down_reported = false;
     let mut was_refusing = None;
     loop {
-        let (mut pause_began, found) = (Instant::now(), shared.names.found.notified());
+        let mut pause_began = Instant::now();
+        let found = shared.names.found.notified();
         let dialed = tokio::select! {
             biased;
             () = &mut stop => return,
@@ -168,7 +169,8 @@ pub(super) async fn accept(shared: &Shared, mut call: Call, from: ServerId) -> R
     codec::put(&v1::LinkResponse { body }, &mut out);
     call.send(&mut out)?;
     call.set_message_bytes_max(limits::NOTIFICATION_BYTES_MAX);
-    let (route, direction) = (shared.route(from), Direction::Incoming);
+    let route = shared.route(from);
+    let direction = Direction::Incoming;
     let keepalive = Keepalive::new(shared, &route, direction, call.pings(), None);
     let incoming = Arc::new(IncomingLink::default());
     shared.begin_incoming_link(from, &incoming);
@@ -213,7 +215,8 @@ impl ActiveLink<'_> {
                     Poll::Ready(None) => return Poll::Ready(Err(EndReason::ByPeer)),
                     Poll::Pending => break,
                 };
-                let (from, notification) = (self.peer, codec::notification(self.decode(bytes)?)?);
+                let from = self.peer;
+                let notification = codec::notification(self.decode(bytes)?)?;
                 self.outbound.report(|| self.shared.sink.push(Input::Notified { from, notification }));
             }
             match self.outbound.phase(cx) {

@@ -90,7 +90,9 @@ impl Names {
         {
             return;
         }
-        let (names, owned, began) = (Arc::clone(self), name.to_owned(), Instant::now());
+        let names = Arc::clone(self);
+        let owned = name.to_owned();
+        let began = Instant::now();
         // A lookup cannot be cancelled. In a blocking task of the runtime, it would delay the end of the process.
         let thread = std::thread::Builder::new().name("lookup".to_owned());
         if let Err(error) = thread.spawn(move || names.end_lookup(&owned, (names.look_up)(&owned), began)) {
@@ -110,8 +112,10 @@ impl Names {
     }
 
     fn end_lookup(&self, name: &str, result: io::Result<Vec<SocketAddr>>, began: Instant) {
-        let (known, took) = (self.addresses(name), began.elapsed());
-        let (error, was_slow) = (result.as_ref().err().map(io::Error::to_string), took >= SLOW_LOOKUP);
+        let known = self.addresses(name);
+        let took = began.elapsed();
+        let error = result.as_ref().err().map(io::Error::to_string);
+        let was_slow = took >= SLOW_LOOKUP;
         let before = {
             let mut all = self.lookups.lock();
             let lookups = all.entry(name.to_owned()).or_default();

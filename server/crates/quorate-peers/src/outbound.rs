@@ -169,7 +169,8 @@ mod tests {
     #[test]
     fn reports_end_once_and_never_after_close() {
         let check = |close: bool, expected: u32| {
-            let (outbound, mut reports) = (Outbound::<u32>::default(), 0);
+            let outbound = Outbound::<u32>::default();
+            let mut reports = 0;
             outbound.report(|| reports += 1);
             let _ = outbound.push(1, 1, 0, 100);
             if close {

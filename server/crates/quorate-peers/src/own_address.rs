@@ -22,7 +22,8 @@ impl Peers {
     /// Also listens at this server's address in a new replicated configuration. Other servers use the address even
     /// before the configuration is committed.
     pub(super) fn listen_as_configured(&self, address: String) {
-        let (shared, listeners) = (Arc::clone(&self.shared), Arc::clone(&self.listeners));
+        let shared = Arc::clone(&self.shared);
+        let listeners = Arc::clone(&self.listeners);
         self.spawn(async move {
             match open(&shared, &listeners, &address).await {
                 Ok(true) => tracing::info!(address, "also listening at the address in the replicated configuration"),
@@ -49,7 +50,8 @@ impl Peers {
     /// and starts to listen at it. Servers of the first release cannot do that, so the leader checks them with
     /// [`check_unmoved`].
     pub fn check_address(&self, check: AddressCheck, relocation: Relocation) {
-        let (shared, listeners) = (Arc::clone(&self.shared), Arc::clone(&self.listeners));
+        let shared = Arc::clone(&self.shared);
+        let listeners = Arc::clone(&self.listeners);
         let AddressCheck { number, server, address } = check;
         self.spawn(async move {
             let is_own = server == shared.identity.server;
@@ -121,6 +123,8 @@ async fn close_unused_later(shared: &Shared, listeners: &ListenerSet, relocation
     if shared.stop.run_until_cancelled(tokio::time::sleep(FORMER_ADDRESS_TIME)).await.is_some() {
         let own = shared.address_book.lock().newest(shared.identity.server).cloned();
         listeners.close_unused(own.and_then(|own| port_of(&own.peer)));
-        relocation.into_iter().for_each(Relocation::close_unused);
+        if let Some(relocation) = relocation {
+            relocation.close_unused();
+        }
     }
 }

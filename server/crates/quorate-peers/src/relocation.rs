@@ -90,7 +90,8 @@ impl Relocation {
     /// If this server cannot listen at an address. The error completes the sentence "server N ..".
     pub(crate) fn prepare(&self, address: &MemberAddress) -> Result<(), String> {
         for api in self.apis.iter() {
-            let (before, after) = (api.current.lock().clone(), (api.address)(address));
+            let before = api.current.lock().clone();
+            let after = (api.address)(address);
             if api.must_open_port(&before, after) {
                 api.open(after)?;
             }

@@ -102,7 +102,8 @@ impl Route {
 
     pub(super) fn on_dialed(&self, handshake: Duration) {
         let mut measured = self.measured.lock();
-        (measured.handshake, measured.timeouts) = (handshake, 0);
+        measured.handshake = handshake;
+        measured.timeouts = 0;
     }
 
     pub(super) fn on_dial_failed(&self, has_timed_out: bool) {
@@ -191,7 +192,8 @@ mod tests {
 
     #[test]
     fn link_timeout_is_extended_for_a_while_after_a_false_alarm_but_not_after_an_outage() {
-        let (route, began) = (Route::new(PEER, Timing::default()), Instant::now());
+        let route = Route::new(PEER, Timing::default());
+        let began = Instant::now();
         let limit_after_silence = |from_ms, to_ms| {
             route.on_link_silent(began + ms(from_ms));
             route.on_link_up(began + ms(to_ms));

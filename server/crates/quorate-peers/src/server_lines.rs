@@ -164,7 +164,8 @@ mod tests {
     use super::*;
 
     fn server_line(host: &str) -> ServerLine {
-        let (host, other_addresses) = (host.to_owned(), Vec::new());
+        let host = host.to_owned();
+        let other_addresses = Vec::new();
         ServerLine {
             host,
             port: 2888,

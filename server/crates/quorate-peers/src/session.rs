@@ -52,7 +52,9 @@ enum EndReason {
 
 impl PeerSession {
     fn new(id: ConnectionId, peer: ServerId, origin: Origin, token: u64) -> PeerSession {
-        let (offered, ended, outbound) = (Mutex::default(), CancellationToken::new(), Outbound::default());
+        let offered = Mutex::default();
+        let ended = CancellationToken::new();
+        let outbound = Outbound::default();
         PeerSession { id, peer, origin, token, offered, ended, outbound, unsent: Unsent::default() }
     }
 
@@ -84,7 +86,8 @@ pub(super) async fn dial(shared: &Shared, to: ServerId) {
     };
     match dialed {
         Ok((call, Dialed { reply, .. })) => {
-            let (id, token) = (shared.next_connection(), reply.session_token);
+            let id = shared.next_connection();
+            let token = reply.session_token;
             run(
                 shared,
                 call,
@@ -120,13 +123,16 @@ async fn run(shared: &Shared, mut call: Call, mut session: PeerSession, features
     call.set_message_bytes_max(limits::MESSAGE_BYTES_MAX);
     session.unsent = call.unsent().clone();
     let PeerSession { id, peer, origin, .. } = session;
-    let (session, route) = (Arc::new(session), shared.route(peer));
+    let session = Arc::new(session);
+    let route = shared.route(peer);
     if !shared.begin_session(&session) {
         return call.finish(route.close_limit()).await;
     }
     session.report(|| shared.sink.push(Input::Connected { connection: id, peer, origin, features }));
 
-    let (sending, out, contact) = (Vec::new(), PiecesMut::default(), (Instant::now(), call.arrived_bytes()));
+    let sending = Vec::new();
+    let out = PiecesMut::default();
+    let contact = (Instant::now(), call.arrived_bytes());
     let comparison = Comparison::new(shared, peer, contact);
     let mut active =
         ActiveSession { shared, session: &session, route: &route, call, sending, out, contact, comparison };
@@ -168,7 +174,8 @@ impl ActiveSession<'_> {
             Phase::Closing => return Poll::Ready(Ok(self.send()?)),
             Phase::Ended => unreachable!("`run` ends the queue only after the last poll"),
         }
-        let (mut has_message, arrived_bytes) = (false, self.call.arrived_bytes());
+        let mut has_message = false;
+        let arrived_bytes = self.call.arrived_bytes();
         loop {
             let bytes = match self.call.poll_next(cx)? {
                 Poll::Ready(Some(bytes)) => bytes,
@@ -193,7 +200,8 @@ impl ActiveSession<'_> {
 
     /// Reports the bytes of a message that takes long to arrive.
     fn note_contact(&mut self, has_message: bool) {
-        let ((reported, reported_bytes), bytes) = (self.contact, self.call.arrived_bytes());
+        let (reported, reported_bytes) = self.contact;
+        let bytes = self.call.arrived_bytes();
         if !has_message {
             if bytes - reported_bytes < limits::ARRIVING_BYTES_MIN
                 || reported.elapsed() < Duration::from_millis(Input::ARRIVING_MS)

@@ -133,7 +133,9 @@ impl Shared {
     pub(super) fn begin_incoming_link(&self, from: ServerId, link: &Arc<IncomingLink>) {
         let previous = self.incoming_links.lock().insert(from, Arc::clone(link));
         let task = previous.and_then(|previous| previous.outbound.close());
-        task.into_iter().for_each(std::task::Waker::wake);
+        if let Some(task) = task {
+            task.wake();
+        }
         let outgoing = self.links.lock().get(&from).cloned();
         if let Some(outgoing) = outgoing {
             outgoing.peer_seen.notify_one();

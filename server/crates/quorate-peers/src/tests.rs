@@ -163,11 +163,13 @@ impl TestServer {
 
     fn start_on(listener: TcpListener, id: u8, setup: Setup) -> TestServer {
         let Setup { cluster, tls, timing, look_up, last_addresses, features } = setup;
-        let (id, dir) = (ServerId(id), tempfile::tempdir().unwrap());
+        let id = ServerId(id);
+        let dir = tempfile::tempdir().unwrap();
         let disk = RealDisk::open(dir.path()).unwrap();
         Storage::initialize(disk.clone(), cluster, id, quorate_storage::Completeness::Complete, Salt(1)).unwrap();
         let (Storage { snapshots, .. }, _) = Storage::open(disk, &Options::default()).unwrap();
-        let (address, sink) = (listener.local_addr().unwrap(), Arc::new(Recorder::default()));
+        let address = listener.local_addr().unwrap();
+        let sink = Arc::new(Recorder::default());
         let tls = tls.map(|files| crate::tls::Tls::load(&files).unwrap());
         let config = Config { tls, timing, look_up, last_addresses, features, ..Config::new(BTreeMap::new()) };
         let identity = Identity { cluster, server: id };

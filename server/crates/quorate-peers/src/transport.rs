@@ -102,7 +102,9 @@ impl Peers {
                 PeerOutput::ReceiveSnapshot { connection, from, base } => self.receive_snapshot(connection, from, base),
             }
         }
-        tasks.into_iter().for_each(Waker::wake);
+        for waker in tasks {
+            waker.wake();
+        }
     }
 
     /// Formats the members for ZooKeeper's clients. `published` is the content of `/zookeeper/config`, which may have
@@ -119,7 +121,9 @@ impl Peers {
     pub async fn stop(self) {
         self.shared.stop.cancel();
         let tasks: Vec<Waker> = self.shared.sessions().iter().filter_map(|session| session.close()).collect();
-        tasks.into_iter().for_each(Waker::wake);
+        for waker in tasks {
+            waker.wake();
+        }
         self.shared.tasks.close();
         self.shared.tasks.wait().await;
     }
@@ -163,7 +167,8 @@ impl Peers {
         });
         for server in wanted {
             if let Entry::Vacant(missing) = links.entry(server) {
-                let (shared, link) = (Arc::clone(&self.shared), Arc::new(Link::default()));
+                let shared = Arc::clone(&self.shared);
+                let link = Arc::new(Link::default());
                 missing.insert(Arc::clone(&link));
                 self.spawn(async move { link::maintain(&shared, server, &link).await });
             }

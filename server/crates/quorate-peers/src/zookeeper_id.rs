@@ -80,7 +80,8 @@ mod tests {
     #[test]
     fn every_id_stands_for_one_of_quorate_and_is_kept_in_the_address() {
         for (id, server) in [(0, 254), (1, 1), (254, 254), (255, 255), (256, 1), (284, 29), (510, 255), (1 << 62, 64)] {
-            let (id, server) = (ZooKeeperId(id), ServerId(server));
+            let id = ZooKeeperId(id);
+            let server = ServerId(server);
             assert_eq!(id.server(), server, "{id}");
             assert_eq!(ZooKeeperId::of(server, Some(&id.record_in(MemberAddress::default()))), id);
         }

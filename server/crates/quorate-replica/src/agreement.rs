@@ -203,8 +203,11 @@ impl Agreement {
     pub(crate) fn snapshot_base(&self) -> SnapshotBase {
         let mut base = self.zab.history().snapshot_base();
         // The txns that wait have the epoch and the members of the last applied record.
-        if let Some((_, counter)) = base.epochs.last_mut().filter(|_| !self.unapplied.is_empty()) {
-            (base.position, *counter) = (self.applied, self.applied.zxid.counter());
+        if let Some((_, counter)) = base.epochs.last_mut()
+            && !self.unapplied.is_empty()
+        {
+            base.position = self.applied;
+            *counter = self.applied.zxid.counter();
         }
         base
     }

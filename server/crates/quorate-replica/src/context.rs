@@ -105,7 +105,8 @@ impl Context {
     /// Forwards a local client's request to the leader. Returns `false` if this server follows none.
     pub(crate) fn ask_leader(&mut self, outbox: OutboxId, tag: Tag, request: &Request<LeaderOp>) -> bool {
         // The leader checks neither the deadline nor the session of these requests.
-        let (remaining_ms, owns_session) = (u64::MAX, false);
+        let remaining_ms = u64::MAX;
+        let owns_session = false;
         let message = encode_request(outbox, tag, remaining_ms, owns_session, request);
         self.agreement.is_following() && self.agreement.forward(message).is_ok()
     }

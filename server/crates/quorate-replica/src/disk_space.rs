@@ -102,12 +102,14 @@ impl DiskSpace {
     /// Updates the space for the log and the next snapshot. Reports to the leader if the disk has become full, or is no
     /// longer full. Returns `true` if it has become full.
     fn update(&mut self, level: SpaceLevel, lacks_snapshot_space: bool, cx: &mut Context) -> bool {
-        let (was_full, was_low) = (self.is_full(), self.is_low());
+        let was_full = self.is_full();
+        let was_low = self.is_low();
         if level == SpaceLevel::Short && self.level == SpaceLevel::Ample {
             // `Thin` also speeds up a snapshot that is being written.
             cx.effects.snapshot.push(SnapshotOp::Thin);
         }
-        (self.level, self.lacks_snapshot_space) = (level, lacks_snapshot_space);
+        self.level = level;
+        self.lacks_snapshot_space = lacks_snapshot_space;
         self.limit_lead(cx);
         if (was_full, was_low) != (self.is_full(), self.is_low()) && cx.agreement.is_following() {
             self.report(cx);
@@ -224,7 +226,8 @@ mod tests {
         let set = || WriteOp::SetData { path: path(), data: data(), precondition: Precondition::None, create: None };
         let name = || TenantName::new("a").unwrap();
         let suspend = |suspended| {
-            let (limits, suspended) = (None, Some(suspended));
+            let limits = None;
+            let suspended = Some(suspended);
             Update::Tenant(TenantChange::Update { name: name(), limits, suspended, if_mzxid: None })
         };
         // In the order in which they are rejected while the disk fills up.

@@ -67,7 +67,8 @@ impl Expiry {
                 return self.budget.has_room_in_next_turn();
             }
             let bytes_max = self.budget.paid_bytes().map_or(EXPIRY_TXN_BYTES, |paid| paid.min(EXPIRY_TXN_BYTES));
-            let (mut bytes, last) = (0, cx.agreement.zab.history().last());
+            let mut bytes = 0;
+            let last = cx.agreement.zab.history().last();
             let can_propose = cx.propose_internal(|pending, tree, zxid| {
                 let batch = self.sweep.next_batch(tree, bytes_max)?;
                 bytes = batch.bytes.max(BATCH_BYTES_MIN);

@@ -25,7 +25,9 @@ impl Forwarded {
     }
 
     pub(crate) fn remove(&mut self, request: &(OutboxId, Tag)) -> Option<usize> {
-        self.requests.remove(request).inspect(|bytes| self.bytes -= bytes)
+        let bytes = self.requests.remove(request)?;
+        self.bytes -= bytes;
+        Some(bytes)
     }
 
     pub(crate) fn take(&mut self) -> Vec<(OutboxId, Tag)> {

@@ -142,7 +142,8 @@ impl<'a> HistoryReader<'a> {
                 if paths.iter().any(|path| segment.subtrees.may_contain(*path)) {
                     break;
                 }
-                (self.cursor, skipped) = (HistoryCursor { txn: segment.sequences().end, from: 0 }, Some(segment));
+                self.cursor = HistoryCursor { txn: segment.sequences().end, from: 0 };
+                skipped = Some(segment);
             }
             self.segment += 1;
         }
@@ -167,7 +168,8 @@ impl ChangeHistory {
     /// An empty window that begins after `start` and takes at most `bytes_max` bytes.
     #[must_use]
     pub fn new(start: Zxid, bytes_max: usize) -> ChangeHistory {
-        let (segments, protections) = (VecDeque::new(), VecDeque::new());
+        let segments = VecDeque::new();
+        let protections = VecDeque::new();
         ChangeHistory {
             segments,
             next: 0,
@@ -266,7 +268,8 @@ impl ChangeHistory {
         // A new sequence number invalidates cursors at the end, too.
         self.next += 1;
         self.segments.clear();
-        (self.complete_bytes, self.complete_overwritten_bytes) = (0, 0);
+        self.complete_bytes = 0;
+        self.complete_overwritten_bytes = 0;
         self.start = state.zxid;
         self.end = state.zxid;
         self.limit_rollbacks_to(state);

@@ -60,7 +60,8 @@ impl KeepAlives {
     /// Requests the read index for the batch, if that is due. Call it before agreement sends the requests of this turn.
     pub(crate) fn flush(&mut self, cx: &mut Context) {
         if self.has_batch && (self.is_urgent || cx.now_ms() >= self.next_batch_ms) {
-            (self.has_batch, self.is_urgent) = (false, false);
+            self.has_batch = false;
+            self.is_urgent = false;
             self.next_batch_ms = cx.now_ms() + KEEP_ALIVE_BATCH_MS;
             for waiting in cx.unanswered.take(Awaits::Batch) {
                 if let Waiting::Local(local) = &waiting

@@ -90,7 +90,8 @@ impl Membership {
         request: Request<Option<ServerId>>,
         cx: &mut Context,
     ) {
-        let (requester, target) = (Requester::Local(outbox, tag), request.op);
+        let requester = Requester::Local(outbox, tag);
+        let target = request.op;
         match cx.ask_leader(outbox, tag, &request.with(LeaderOp::TransferLeadership { target })) {
             true => self.transfers.add(requester, target, cx.agreement.leader(), cx),
             false => self.transfer(requester, target, cx),
@@ -196,7 +197,9 @@ impl Membership {
         }
         let checked = self.address_checks.on_address_checked(number, server, refusal, cx);
         if let Some(RequestedChange { requesters, change, if_version, .. }) = checked {
-            requesters.into_iter().for_each(|requester| self.propose(requester, &change, if_version, cx));
+            for requester in requesters {
+                self.propose(requester, &change, if_version, cx);
+            }
         }
     }
 

@@ -156,7 +156,9 @@ impl ToLeader {
             }
             ToLeader::Touched(sessions) => {
                 let mut out = start_list(TOUCHED, sessions.len(), SESSION_ID_BYTES);
-                sessions.iter().for_each(|session| out.put_u64_le(session.0));
+                for session in sessions {
+                    out.put_u64_le(session.0);
+                }
                 Bytes::from(out)
             }
             ToLeader::Claim { outbox, tag, session } => {
@@ -249,7 +251,9 @@ impl ToLeader {
             CHECKSUM => ToLeader::Checksum { zxid: reader.zxid()?, checksum: read_checksum(&mut reader)? },
             MEMBER_LIST => ToLeader::MemberList(Members::decode(&mut reader)?),
             ADDRESS_CHECKED => {
-                let (number, is_refused, reason) = (reader.u64()?, read_flag(&mut reader)?, reader.text()?);
+                let number = reader.u64()?;
+                let is_refused = read_flag(&mut reader)?;
+                let reason = reader.text()?;
                 ToLeader::AddressChecked { number, refusal: is_refused.then_some(reason) }
             }
             _ => return Err(DecodeError::Invalid("message to a leader")),
@@ -279,7 +283,9 @@ impl ToLearner {
             }
             ToLearner::Expiring { sessions, through } => {
                 out = start_list(EXPIRING, sessions.len(), SESSION_ID_BYTES);
-                sessions.iter().for_each(|session| out.put_u64_le(session.0));
+                for session in sessions {
+                    out.put_u64_le(session.0);
+                }
                 out.put_u64_le(through.0);
             }
             ToLearner::Pressure(pressure) => out.extend([PRESSURE, *pressure as u8]),
@@ -432,8 +438,11 @@ mod tests {
     fn messages_round_trip_and_truncated_ones_are_rejected() {
         let request = Request::new(Update::CloseSession, Arc::new(Caller::server()));
         let request = request.with(Forwarded::Propose(Proposal::Update(Update::CloseSession)));
-        let (outbox, tag) = (OutboxId(u64::MAX), Tag(7));
-        let (api, address, caller) = ("grpc".to_owned(), "10.0.0.7:4000".to_owned(), String::new());
+        let outbox = OutboxId(u64::MAX);
+        let tag = Tag(7);
+        let api = "grpc".to_owned();
+        let address = "10.0.0.7:4000".to_owned();
+        let caller = String::new();
         let client =
             SessionClient { server: ServerId(2), api, address, caller, stream: quorate_types::ClientStream::Closed };
         let valid = |origin| Checksum::Valid { digest: u128::MAX - 1, origin };

@@ -217,7 +217,10 @@ impl Outbox {
         self.is_lost = true;
         self.is_closing = true;
         self.queue = VecDeque::new();
-        (self.bytes, self.own_bytes, self.watch_bytes, self.queued_by_watch) = (0, 0, 0, None);
+        self.bytes = 0;
+        self.own_bytes = 0;
+        self.watch_bytes = 0;
+        self.queued_by_watch = None;
         self.lagged = Vec::new();
         self.append(Delivery::Close(error.with_maybe_applied(true)));
     }
@@ -281,9 +284,11 @@ impl Outbox {
                     self.start_zxids.insert(*watch, *zxid);
                 }
             }
-            WatchItem::Canceled { .. } => watches.iter().for_each(|watch| {
-                self.start_zxids.remove(watch);
-            }),
+            WatchItem::Canceled { .. } => {
+                for watch in watches.iter() {
+                    self.start_zxids.remove(watch);
+                }
+            }
             WatchItem::Events(_) | WatchItem::Synced(_) | WatchItem::Progress(_) => {}
         }
         if !self.canceled.is_empty() {
@@ -303,7 +308,8 @@ impl Outbox {
             }
         }
         let bytes = self.limits.counted_bytes(item_bytes(watches.len(), &item));
-        let (lag_bytes, max) = (bytes.min(lag_bytes_max), self.limits.watch_bytes_max);
+        let lag_bytes = bytes.min(lag_bytes_max);
+        let max = self.limits.watch_bytes_max;
         if self.watch_bytes > max {
             self.start_counting();
         }
@@ -362,7 +368,8 @@ impl Outbox {
         if lagging.is_empty() {
             return;
         }
-        let (front, end) = (self.front, self.front + self.queue.len() as u64);
+        let front = self.front;
+        let end = self.front + self.queue.len() as u64;
         let resumes = self.find_resume_zxids(&lagging);
         for (watch, first) in lagging {
             let error = Error::new(Code::Lagged, "the client read the watch too slowly; create another watch");
@@ -427,7 +434,9 @@ impl Outbox {
     /// Removes the queued items of canceled watches.
     fn sweep(&mut self) {
         let canceled = &self.canceled;
-        let (mut bytes, mut watch_bytes, mut sequence) = (0, 0, self.front);
+        let mut bytes = 0;
+        let mut watch_bytes = 0;
+        let mut sequence = self.front;
         self.queue.retain_mut(|entry| {
             let mut keep = true;
             if let Delivery::Watch { watches, item } = &mut entry.delivery {
@@ -440,11 +449,14 @@ impl Outbox {
             keep
         });
         self.read_bytes += self.bytes - bytes;
-        (self.bytes, self.watch_bytes) = (bytes, watch_bytes);
+        self.bytes = bytes;
+        self.watch_bytes = watch_bytes;
         self.own_bytes = self.queue.iter().map(|entry| entry.own_bytes).sum();
         // The sequence numbers have shifted. No item of a canceled watch is left, so none has to be dropped.
         self.queued_by_watch = None;
-        self.canceled.values_mut().for_each(|cancellation| cancellation.dropped.clear());
+        for cancellation in self.canceled.values_mut() {
+            cancellation.dropped.clear();
+        }
         self.canceled.retain(|_, cancellation| cancellation.drops_new);
     }
 }

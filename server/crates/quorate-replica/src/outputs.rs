@@ -37,7 +37,8 @@ impl Replica {
                 self.cx.effects.disk.push(DiskOp::Append { token, frame });
             }
             Output::Promise { token, promise } => {
-                let (accepted_epoch, accepted_leader) = (promise.epoch, promise.leader.unwrap_or_default());
+                let accepted_epoch = promise.epoch;
+                let accepted_leader = promise.leader.unwrap_or_default();
                 self.submit(token, DiskOp::Promise { token, accepted_epoch, accepted_leader });
             }
             Output::Truncate { token, after } => self.submit(token, DiskOp::Truncate { token, after }),

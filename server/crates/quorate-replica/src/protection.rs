@@ -20,7 +20,9 @@ pub(crate) fn for_older_leader(request: &Request<Proposal>, cx: &Context) -> Opt
         Proposal::Update(Update::Multi(ops)) => ops,
         Proposal::Update(_) | Proposal::Reconfigure(_) => return None,
     };
-    ops.iter_mut().filter_map(WriteOp::acl_mut).for_each(|acl| acl.retain(|entry| !SubtreeEntry::Inherit.is(entry)));
+    for acl in ops.iter_mut().filter_map(WriteOp::acl_mut) {
+        acl.retain(|entry| !SubtreeEntry::Inherit.is(entry));
+    }
     Some(request)
 }
 

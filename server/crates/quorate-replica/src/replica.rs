@@ -87,7 +87,8 @@ pub struct Replica {
 
 impl Replica {
     pub(crate) fn new(config: Config, zab: Zab, tree: Tree, newest_snapshot: Zxid, watches: Watches) -> Replica {
-        let (seed, staleness_ms) = (config.hash_seed, config.staleness_ms);
+        let seed = config.hash_seed;
+        let staleness_ms = config.staleness_ms;
         Replica {
             cx: Context::new(config.clone(), Agreement::new(config.server, zab), tree),
             counts: Counts::default(),
@@ -172,7 +173,8 @@ impl Replica {
 
     /// Ends a batch of steps: executes one slice of each long-running task, and updates the hints for the log.
     pub fn flush(&mut self, now: Now) {
-        let (mut has_watch_work, mut has_deletions) = (false, false);
+        let mut has_watch_work = false;
+        let mut has_deletions = false;
         self.run(now, |replica| {
             replica.measure_pressure();
             replica.interleave_tenants();
@@ -197,7 +199,10 @@ impl Replica {
             replica.in_flight.end_flush();
         });
         self.cx.pipeline.budget = WorkBudget::default();
-        (self.request_budget, self.decide_budget, self.apply_budget, self.learner_requests.budget) = Default::default();
+        self.request_budget = WorkBudget::default();
+        self.decide_budget = WorkBudget::default();
+        self.apply_budget = WorkBudget::default();
+        self.learner_requests.budget = WorkBudget::default();
         self.emit_reservations();
         self.memory.measure_if_grown(&self.cx.tree);
         let has_garbage = self.cx.tree.sweep(limits::SLICE_ITEMS);
@@ -279,7 +284,10 @@ impl Replica {
     fn control(&mut self, control: Control) {
         match control {
             Control::Shared(is_shared) => self.cx.pipeline.load.is_shared = is_shared,
-            Control::SpareMemory(spare) => (self.memory.spare, self.watches.spare_memory) = (spare, spare),
+            Control::SpareMemory(spare) => {
+                self.memory.spare = spare;
+                self.watches.spare_memory = spare;
+            }
             Control::KeepRevocations(is_enabled) => self.revocations.is_enabled = is_enabled,
             Control::SpareBytes(bytes) => self.reservations.spare_bytes = bytes,
             Control::Grant(grant) => self.on_granted(grant),
@@ -401,7 +409,7 @@ impl Replica {
     /// Passes the last report of the disk on, unless the pressure of a snapshot withholds it.
     fn report_sync(&mut self) {
         let must_wait = self.installation.is_none() && self.pressure.withholds_acks(&self.cx);
-        if let Some(token) = self.memory.withheld_sync.take_if(|_| !must_wait) {
+        if !must_wait && let Some(token) = self.memory.withheld_sync.take() {
             self.cx.agreement.step(self.cx.now_ms(), quorate_zab::Input::Synced(token));
             self.snapshots.finish_if_logged(&mut self.cx);
         }

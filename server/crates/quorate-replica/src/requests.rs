@@ -142,7 +142,9 @@ impl Replica {
         let begun = self.cx.unanswered.keep_alives().map(|local| &local.request);
         let valid = |request| self.sessions.touch_if_valid(request, SessionUse::Write, &self.cx);
         let sessions: BTreeSet<SessionId> = begun.chain(self.cx.pipeline.keep_alives()).filter_map(valid).collect();
-        sessions.into_iter().for_each(|session| self.keep_alives.on_heard(session, &self.cx));
+        for session in sessions {
+            self.keep_alives.on_heard(session, &self.cx);
+        }
         self.keep_alives.report(&mut self.cx);
     }
 
@@ -174,8 +176,11 @@ impl Replica {
             return self.cx.answer(outbox, tag, Err(error));
         }
         let zab = &self.cx.agreement.zab;
-        request.in_doubt_since_ms.take_if(|_| !zab.features_of(self.cx.agreement.leader()).contains(Features::DOUBTS));
-        request.is_by_operator &= zab.features_of(self.cx.agreement.leader()).contains(Features::EVENTS);
+        let features = zab.features_of(self.cx.agreement.leader());
+        if !features.contains(Features::DOUBTS) {
+            request.in_doubt_since_ms = None;
+        }
+        request.is_by_operator &= features.contains(Features::EVENTS);
         // A write that cannot be forwarded keeps its entries, because the next leader may know them.
         let adapted = protection::for_older_leader(&request, &self.cx);
         let remaining_ms = match request.deadline_ms {
@@ -257,7 +262,8 @@ impl Replica {
     }
 
     fn may_be_admitted_soon(&self, request: &Request<Proposal>, refusal: Code) -> bool {
-        let (tree, pending) = (&self.cx.tree, &self.cx.pending);
+        let tree = &self.cx.tree;
+        let pending = &self.cx.pending;
         self.cx.agreement.is_established_leader()
             && match refusal {
                 // A leader with a slow disk may be behind learners whose clients already use the session.

@@ -52,7 +52,8 @@ pub(crate) fn epoch_to_exceed(request: &Request<Proposal>, next: Zxid, tree: &Tr
         return Ok(None);
     }
     if backup.epoch() > BACKUP_EPOCH_MAX {
-        let (epoch, max) = (backup.epoch().0, BACKUP_EPOCH_MAX.0);
+        let epoch = backup.epoch().0;
+        let max = BACKUP_EPOCH_MAX.0;
         let detail = format!(
             "the backup has epoch {epoch}, but the limit is {max}, which leaves enough epochs for later elections; \
              restore another backup"

@@ -150,12 +150,14 @@ impl Sessions {
             return false;
         }
         self.expiry_budget.begin_turn(created_bytes, cx);
-        let (mut alive_max, wall_ms) = (limits::SLICE_ITEMS, cx.now.wall_ms);
+        let mut alive_max = limits::SLICE_ITEMS;
+        let wall_ms = cx.now.wall_ms;
         while self.table.has_due() {
             if alive_max == 0 || !self.expiry_budget.has_room() {
                 return self.expiry_budget.has_room_in_next_turn();
             }
-            let (mut bytes, last) = (0, cx.agreement.zab.history().last());
+            let mut bytes = 0;
+            let last = cx.agreement.zab.history().last();
             let mut expired = None;
             let can_propose = cx.propose_internal(|pending, tree, zxid| {
                 let id = self.table.next_expired(&mut alive_max)?;

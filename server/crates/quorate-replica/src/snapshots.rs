@@ -153,9 +153,12 @@ impl Snapshots {
     /// Drops a snapshot in progress after a leader's snapshot has replaced the state. The leader's snapshot has used
     /// the reserved space, so new space has to be reserved before the log takes the rest of the disk.
     pub(crate) fn on_snapshot_installed(&mut self, newest: Zxid) {
-        (self.newest, self.state, self.oldest_kept) = (newest, State::Idle, None);
+        self.newest = newest;
+        self.state = State::Idle;
+        self.oldest_kept = None;
         self.repair.on_files_replaced();
-        (self.reserved_bytes, self.reserve_again_at_ms) = (0, 0);
+        self.reserved_bytes = 0;
+        self.reserve_again_at_ms = 0;
     }
 
     /// Drops a snapshot in progress after the state was replaced, because its remaining znodes are lost. The
@@ -316,12 +319,14 @@ impl Snapshots {
             // The snapshot has the state before a leader's snapshot was installed, and was removed with that state.
             return false;
         }
-        (self.state, self.newest) = (State::Idle, position.zxid);
+        self.state = State::Idle;
+        self.newest = position.zxid;
         self.repair.on_snapshot_written(position.zxid);
         self.answer_waiters(self.newest, cx);
         cx.agreement.step(cx.now.monotonic_ms, Input::SnapshotTaken(position));
         // The snapshot has used the reserved space.
-        (self.reserved_bytes, self.reserve_again_at_ms) = (0, 0);
+        self.reserved_bytes = 0;
+        self.reserve_again_at_ms = 0;
         self.on_thinned(oldest_kept, cx);
         true
     }

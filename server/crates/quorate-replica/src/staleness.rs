@@ -41,8 +41,13 @@ pub(crate) struct Staleness {
 
 impl Staleness {
     pub(crate) fn new(max_ms: u64) -> Staleness {
-        let (as_of_ms, expected, requested_ms, stale_since_ms) = (None, None, None, None);
-        let (leader_lost_ms, flushed_ms, resumed_ms) = (0, 0, 0);
+        let as_of_ms = None;
+        let expected = None;
+        let requested_ms = None;
+        let stale_since_ms = None;
+        let leader_lost_ms = 0;
+        let flushed_ms = 0;
+        let resumed_ms = 0;
         Staleness {
             max_ms,
             as_of_ms,
@@ -100,10 +105,11 @@ impl Staleness {
     /// For how long no leader may have heard from this server; `None` if that is a short time, or if it answers no
     /// reads anyway.
     pub(crate) fn isolated_ms(&self, cx: &Context) -> Option<u64> {
-        let (silence_ms, limit_ms) = (cx.agreement.zab.silence_ms(), cx.config.timing.sync_limit_ms);
+        let silence_ms = cx.agreement.zab.silence_ms();
+        let limit_ms = cx.config.timing.sync_limit_ms;
         if cx.agreement.serving() != Serving::No {
             // Agreement may be more patient than the sessions can afford.
-            return Some(silence_ms).filter(|_| silence_ms >= limit_ms);
+            return (silence_ms >= limit_ms).then_some(silence_ms);
         }
         let as_of_ms = self.as_of_ms?;
         // Unless this server was paused, it has noticed the loss within the limit.
@@ -153,7 +159,8 @@ impl Staleness {
         let since_ms = *self.stale_since_ms.get_or_insert(now_ms);
         let is_due = now_ms >= since_ms + self.max_ms / REFRESHES_PER_MAX;
         if is_due {
-            (self.as_of_ms, self.stale_since_ms) = (None, None);
+            self.as_of_ms = None;
+            self.stale_since_ms = None;
         }
         is_due
     }

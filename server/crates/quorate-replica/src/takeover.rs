@@ -144,7 +144,8 @@ impl TakeoverControl {
     }
 
     fn plan_return(&self, takeover: &Takeover, cx: &Context) -> Result<Goal, Error> {
-        let (source, epoch) = (self.readiness.source(cx), cx.agreement.zab.epoch());
+        let source = self.readiness.source(cx);
+        let epoch = cx.agreement.zab.epoch();
         let refusal = match takeover.phase {
             Phase::Returning => return Ok(Goal::Begin(Phase::Returning, Epoch(0))),
             Phase::Following | Phase::Closing | Phase::Ended => return Err(wrong_phase(takeover.phase)),
@@ -222,7 +223,8 @@ impl TakeoverControl {
             }
             return;
         };
-        let (requester, elapsed_ms) = (*requester, cx.now_ms() - *began_ms);
+        let requester = *requester;
+        let elapsed_ms = cx.now_ms() - *began_ms;
         let outcome = match goal {
             Goal::Switch(switch, progress) => advance_switch(switch, progress, elapsed_ms, &takeover, cx),
             Goal::Begin(phase, _) if *phase == takeover.phase => Some(Ok(())),
@@ -312,7 +314,8 @@ fn advance_switch(
 
 /// Returns `false` if nothing can be proposed now.
 fn propose(step: TakeoverStep, cx: &mut Context) -> bool {
-    let (op, wall_ms) = (Update::Takeover(step), cx.now.wall_ms);
+    let op = Update::Takeover(step);
+    let wall_ms = cx.now.wall_ms;
     cx.propose_internal(|pending, tree, zxid| pending.prepare_internal(tree, &op, SessionId::NONE, zxid, wall_ms))
 }
 

@@ -28,7 +28,8 @@ impl TimelineNaming {
     }
 
     pub(crate) fn propose(&mut self, id: TimelineId, cx: &mut Context) {
-        let (mut proposed, wall_ms) = (Zxid::ZERO, cx.now.wall_ms);
+        let mut proposed = Zxid::ZERO;
+        let wall_ms = cx.now.wall_ms;
         cx.propose_internal(|pending, tree, zxid| {
             proposed = zxid;
             pending.prepare_timeline_id(tree, id, zxid, wall_ms)

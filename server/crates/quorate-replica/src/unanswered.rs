@@ -238,12 +238,16 @@ impl Unanswered {
     }
 
     fn remove(&mut self, key: (Awaits, u64)) -> Option<Waiting> {
-        self.entries.remove(&key).inspect(|waiting| self.on_taken(waiting))
+        let waiting = self.entries.remove(&key)?;
+        self.on_taken(&waiting);
+        Some(waiting)
     }
 
     /// Whether another request may wait. Tenants leave room for each other.
     fn has_capacity(&self, tenant: Option<&TenantName>, bytes: usize) -> bool {
-        let (all, count_max, bytes_max) = (self.requests, limits::WAITING_REQUESTS_MAX, limits::WAITING_BYTES_MAX);
+        let all = self.requests;
+        let count_max = limits::WAITING_REQUESTS_MAX;
+        let bytes_max = limits::WAITING_BYTES_MAX;
         let own = tenant.map(|tenant| self.of_tenants.get(tenant).copied().unwrap_or_default());
         all.count < count_max
             && all.bytes + bytes <= bytes_max
@@ -284,13 +288,15 @@ impl Unanswered {
     }
 
     fn first_applied(&self, applied: Zxid) -> Option<(Awaits, u64)> {
-        let (first, last) = ((Awaits::Applied(Zxid::ZERO), 0), (Awaits::Applied(applied), u64::MAX));
+        let first = (Awaits::Applied(Zxid::ZERO), 0);
+        let last = (Awaits::Applied(applied), u64::MAX);
         self.entries.range(first..=last).next().map(|(key, _)| *key)
     }
 
     /// The turns for which a new leader has to be asked.
     pub(crate) fn turns(&self) -> Vec<u64> {
-        let (first, last) = ((Awaits::ReadIndex(0), 0), (Awaits::ReadIndex(u64::MAX), u64::MAX));
+        let first = (Awaits::ReadIndex(0), 0);
+        let last = (Awaits::ReadIndex(u64::MAX), u64::MAX);
         let turns = self.entries.range(first..=last).filter_map(|((awaits, _), _)| match awaits {
             Awaits::ReadIndex(turn) => Some(*turn),
             Awaits::Leader | Awaits::Batch | Awaits::Applied(_) => None,
@@ -376,7 +382,9 @@ impl Unanswered {
     ) -> Vec<(Awaits, Waiting)> {
         let taken = self.entries.extract_if(first..=last, |_, waiting| is_taken(waiting));
         let taken: Vec<(Awaits, Waiting)> = taken.map(|((awaits, _), waiting)| (awaits, waiting)).collect();
-        taken.iter().for_each(|(_, waiting)| self.on_taken(waiting));
+        for (_, waiting) in &taken {
+            self.on_taken(waiting);
+        }
         taken
     }
 
@@ -455,7 +463,9 @@ mod tests {
     fn local(tag: u64, tenant: Option<&TenantName>) -> Waiting {
         let caller = Caller { tenant: tenant.cloned(), ..Caller::anonymous() };
         let request = Request::new(LocalOp::Sync, Arc::new(caller)).with(LocalOp::Sync);
-        let (outbox, tag, wait_until_ms) = (OutboxId(1), Tag(tag), 10 * tag);
+        let outbox = OutboxId(1);
+        let wait_until_ms = 10 * tag;
+        let tag = Tag(tag);
         Waiting::Local(LocalRequest {
             outbox,
             tag,
@@ -502,7 +512,8 @@ mod tests {
 
     #[test]
     fn lost_leader_ends_what_depended_on_it() {
-        let (mut unanswered, client) = (Unanswered::default(), |tag| Requester::Local(OutboxId(1), Tag(tag)));
+        let mut unanswered = Unanswered::default();
+        let client = |tag| Requester::Local(OutboxId(1), Tag(tag));
         let error = Error::new(Code::NoNode, "");
         let answer = |tag, response| Waiting::Answer { requester: client(tag), barrier: Zxid(9), response };
         unanswered.add(Awaits::Applied(Zxid(9)), answer(1, Err(error))).unwrap();
@@ -516,7 +527,8 @@ mod tests {
 
     #[test]
     fn tenants_leave_room_for_each_other() {
-        let (mut unanswered, max) = (Unanswered::default(), limits::WAITING_REQUESTS_MAX);
+        let mut unanswered = Unanswered::default();
+        let max = limits::WAITING_REQUESTS_MAX;
         let mut fill = |tenant: Option<&str>| {
             let tenant = tenant.map(|name| TenantName::new(name).unwrap());
             (1..).take_while(|tag| unanswered.add(Awaits::Leader, local(*tag, tenant.as_ref())).is_ok()).count()

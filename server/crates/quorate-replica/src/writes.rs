@@ -222,7 +222,8 @@ mod tests {
 
     #[test]
     fn new_session_id_avoids_imported_ones() {
-        let (server, zxid) = (ServerId(3), Zxid::new(Epoch(7), 9));
+        let server = ServerId(3);
+        let zxid = Zxid::new(Epoch(7), 9);
         let usual = new_session_id(&Tree::new(1), server, zxid);
         assert_eq!(usual, SessionId(0x0300_0007_0000_0009));
         let mut import = Import::new(1, Zxid::new(Epoch(6), 1), 0);

@@ -64,7 +64,9 @@ pub async fn check_latest(
     };
     await_registry(inbox, unknown).await?;
     check(published, tenant, token)?;
-    token.into_iter().for_each(VerifiedToken::end_uncertainty);
+    if let Some(token) = token {
+        token.end_uncertainty();
+    }
     Ok(())
 }
 

@@ -82,7 +82,8 @@ pub(crate) struct Jump {
 impl Jump {
     pub(crate) fn log(self) {
         let date = |ms| utc(ms).strftime("%a, %d %b %Y %T GMT").to_string();
-        let (expected, actual) = (date(self.expected_ms), date(self.actual_ms));
+        let expected = date(self.expected_ms);
+        let actual = date(self.actual_ms);
         tracing::warn!(
             expected,
             actual,

@@ -154,7 +154,9 @@ impl DeliveryQueue {
 
     /// Puts the client into a tenant, in which it stays.
     pub fn enter_tenant(&self, tenant: TenantName) {
-        self.binding().inspect(|binding| binding.account.enter_tenant(&tenant));
+        if let Some(binding) = self.binding() {
+            binding.account.enter_tenant(&tenant);
+        }
         // Fails if the client is in a tenant already. It cannot enter another one.
         let _ = self.tenant.set(tenant);
     }
@@ -167,12 +169,19 @@ impl DeliveryQueue {
     /// `driver` is woken, the queue has to be among the next [`crate::inbox::Drained::woken`].
     pub fn bind(self: &Arc<Self>, flow: &Flow, connection: Option<Connection>, driver: Waker) -> &Account {
         let binding = self.binding.get_or_init(|| {
-            let (queue, closed) = (Arc::downgrade(self), connection.clone());
+            let queue = Arc::downgrade(self);
+            let closed = connection.clone();
             let account = flow.open(connection.as_ref().and_then(Connection::peer), move |cause| {
-                queue.upgrade().inspect(|queue| queue.dismiss(cause));
-                closed.iter().for_each(Connection::abort);
+                if let Some(queue) = queue.upgrade() {
+                    queue.dismiss(cause);
+                }
+                if let Some(connection) = &closed {
+                    connection.abort();
+                }
             });
-            self.tenant().inspect(|tenant| account.enter_tenant(tenant));
+            if let Some(tenant) = self.tenant() {
+                account.enter_tenant(tenant);
+            }
             let mut state = self.state.lock();
             state.is_relayed = connection.is_none();
             state.counted = Some((account.backlog(Outbound), account.charge(Outbound, 0)));
@@ -186,7 +195,9 @@ impl DeliveryQueue {
     }
 
     fn wake_driver(&self) {
-        self.binding().inspect(|binding| binding.driver.wake_by_ref());
+        if let Some(binding) = self.binding() {
+            binding.driver.wake_by_ref();
+        }
     }
 
     /// Frees the memory of a client that the pool has closed.
@@ -352,11 +363,14 @@ impl DeliveryQueue {
             }
             return Poll::Pending;
         }
-        let (bytes, own_bytes) = (state.outbox.bytes(), state.outbox.own_bytes());
+        let bytes = state.outbox.bytes();
+        let own_bytes = state.outbox.own_bytes();
         let popped = state.outbox.pop(into, bytes_max);
         state.taken_bytes = own_bytes - state.outbox.own_bytes();
         state.count_memory();
-        self.binding().inspect(|binding| binding.account.record_progress(Outbound, bytes - state.outbox.bytes()));
+        if let Some(binding) = self.binding() {
+            binding.account.record_progress(Outbound, bytes - state.outbox.bytes());
+        }
         let is_low = state.outbox.bytes() <= HIGH_WATER_BYTES;
         let continued = if is_low { state.unread.take() } else { None };
         let writer = if state.is_writable() { state.writer.take() } else { None };
@@ -388,7 +402,9 @@ impl DeliveryQueue {
         let unread = state.unread.take();
         drop(state);
         drop(unread);
-        wakers.into_iter().flatten().for_each(Waker::wake);
+        for waker in wakers.into_iter().flatten() {
+            waker.wake();
+        }
     }
 }
 

@@ -88,7 +88,8 @@ impl Disk {
         inbox: &Inbox,
         metrics: &Arc<Metrics>,
     ) -> std::io::Result<Disk> {
-        let (log, snapshots) = (Arc::new(DiskQueue::default()), Arc::new(DiskQueue::default()));
+        let log = Arc::new(DiskQueue::default());
+        let snapshots = Arc::new(DiskQueue::default());
         let confirmations = Arc::new(DiskQueue::default());
         let log_thread = LogThread {
             jobs: Arc::clone(&log),
@@ -160,11 +161,14 @@ struct LogThread {
 
 impl LogThread {
     fn run(mut self) {
-        let (mut jobs, mut ops) = (Vec::new(), Vec::new());
+        let mut jobs = Vec::new();
+        let mut ops = Vec::new();
         // Whether `LogWork::idle` has more to do. At the start it may have to reserve a spare segment.
         let mut unfinished = true;
         let started = Instant::now();
-        let (mut last_check, mut idle_since, mut pause) = (started, started, Duration::ZERO);
+        let mut last_check = started;
+        let mut idle_since = started;
+        let mut pause = Duration::ZERO;
         loop {
             let idle_after = match (unfinished, self.work.is_low()) {
                 (true, false) => IDLE_AFTER.max(pause),
@@ -217,7 +221,8 @@ impl LogThread {
 
     /// Writes one batch. Leaves `jobs` and `ops` empty.
     fn write(&mut self, jobs: &mut Vec<LogJob>, ops: &mut Vec<DiskOp>) -> Result<LogDone, LogError> {
-        let (mut record_bytes, mut last_record_bytes) = (Summary::default(), 0);
+        let mut record_bytes = Summary::default();
+        let mut last_record_bytes = 0;
         for job in jobs.drain(..) {
             match job {
                 LogJob::Op(op) => {
@@ -262,7 +267,8 @@ impl LogThread {
 
 /// Writes the newest confirmation in the queue, until the queue is closed.
 fn write_confirmations(queue: &DiskQueue<Confirmation<RealDisk>>) {
-    let (mut taken, mut unwritten) = (Vec::new(), None);
+    let mut taken = Vec::new();
+    let mut unwritten = None;
     while queue.take(&mut taken, unwritten.is_some().then_some(FULL_RETRY)) != TakeResult::Closed {
         let newest = taken.drain(..).next_back().or(unwritten);
         unwritten = newest.filter(|newest| !newest.write().unwrap_or_else(|error| exit_with_io_error(&error)));
@@ -308,7 +314,8 @@ impl SnapshotThread {
             self.snapshot_began = began;
             tracing::info!(zxid = %base.position.zxid, "snapshot started");
         }
-        let (is_load, is_adoption) = (op == SnapshotOp::Load, matches!(op, SnapshotOp::Adopt { .. }));
+        let is_load = op == SnapshotOp::Load;
+        let is_adoption = matches!(op, SnapshotOp::Adopt { .. });
         let input = match self.work.carry_out(op, || !self.jobs.is_closed()) {
             Ok(None) => {
                 if is_adoption {
@@ -498,7 +505,8 @@ mod tests {
         let thread = std::thread::spawn({
             let queue = Arc::clone(&queue);
             move || {
-                let (mut items, mut sum) = (Vec::new(), 0);
+                let mut items = Vec::new();
+                let mut sum = 0;
                 while queue.take(&mut items, None) == TakeResult::Items {
                     sum += items.drain(..).sum::<u32>();
                 }

@@ -80,7 +80,8 @@ impl Driver {
         authenticator: Authenticator,
         set_aside_command: String,
     ) -> Driver {
-        let (calls, audit) = (handles.inbox.calls_outbox(), handles.audit.clone().map(RequestTracker::new));
+        let calls = handles.inbox.calls_outbox();
+        let audit = handles.audit.clone().map(RequestTracker::new);
         let scheduler = Scheduler::new(calls, &mut replica, handles.clock.now());
         Driver {
             peering: Peering::new(peers, relocation, &mut replica, handles.clock.now()),
@@ -133,7 +134,8 @@ impl Driver {
     async fn hand_over(&mut self, mut timer: Pin<&mut Sleep>) {
         let deadline = Instant::now() + HAND_OVER_GRACE;
         let has_others = self.replica.members().len() > 1;
-        let (mut has_requested, mut has_led) = (false, false);
+        let mut has_requested = false;
+        let mut has_led = false;
         while has_others && self.replica.effects().halted.is_none() && Instant::now() < deadline {
             let status = self.replica.status();
             has_led |= status.role == Role::Leading;
@@ -222,7 +224,9 @@ impl Driver {
         let expired = self.scheduler.take_expired_calls(now, |tag| inbox.is_awaited(tag));
         inbox.expire_calls(&expired, now.monotonic_ms);
         let refusal = Err(Error::new(Code::DeadlineExceeded, "expired before it was begun"));
-        expired.iter().for_each(|_| self.handles.metrics.count_reply(&refusal));
+        for _ in &expired {
+            self.handles.metrics.count_reply(&refusal);
+        }
         inbox.set_queued(self.scheduler.queues().operations());
         self.handles.metrics.agreement.silence_limit_seconds.set(self.replica.silence_limit_ms() as f64 / 1000.0);
         let Footprint { znodes, history, watches, old_versions, kept } = self.replica.footprint();
@@ -242,7 +246,8 @@ impl Driver {
 
     /// Returns the metrics of all tenants, sorted by name.
     fn measure_tenants(&self) -> Vec<TenantSample> {
-        let (tree, traffic) = (self.replica.tree(), &self.handles.traffic);
+        let tree = self.replica.tree();
+        let traffic = &self.handles.traffic;
         let existing = tree.tenants().iter().filter(|record| record.state != TenantState::Deleted);
         let samples = existing.map(|record| TenantSample {
             name: record.name.clone(),
@@ -275,7 +280,9 @@ impl Driver {
         let (lagged, lost) = self.scheduler.lagged_and_lost();
         if lagged + lost > 0 {
             self.handles.metrics.watches_lagged(lagged);
-            (0..lost).for_each(|_| self.handles.metrics.outbox_lost());
+            for _ in 0..lost {
+                self.handles.metrics.outbox_lost();
+            }
         }
     }
 

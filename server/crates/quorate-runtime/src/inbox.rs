@@ -185,7 +185,8 @@ impl Inbox {
 
     /// Returns the [courier](handover), which has to run on each API thread as long as the thread exists.
     pub fn courier(&self) -> BoxFuture<'static, ()> {
-        let (shared, mut buffer) = (Arc::clone(&self.shared), Vec::new());
+        let shared = Arc::clone(&self.shared);
+        let mut buffer = Vec::new();
         Box::pin(std::future::poll_fn(move |cx| {
             let handover = shared.own_handover();
             if handover.run_courier(cx, &mut buffer) {
@@ -257,7 +258,8 @@ impl Inbox {
         if self.shared.add_client_item(handover, open).is_err() {
             delivery_queue.close();
         }
-        let (shared, handover) = (Arc::clone(&self.shared), Arc::clone(handover));
+        let shared = Arc::clone(&self.shared);
+        let handover = Arc::clone(handover);
         let sender = RequestSender {
             shared: Arc::clone(&shared),
             handover: Arc::clone(&handover),
@@ -363,7 +365,9 @@ impl Shared {
 
     /// Wakes the API threads for which the driver has left something, each once.
     pub(crate) fn end_turn(&self) {
-        self.handovers.iter().for_each(|handover| handover.end_turn());
+        for handover in &self.handovers {
+            handover.end_turn();
+        }
     }
 
     /// Delivers replies to their unary calls.
@@ -393,7 +397,9 @@ impl Shared {
     /// Fails all calls, and ends the outboxes whose items the driver has not taken, because the server stops.
     pub(crate) fn fail_all(&self) {
         let mut left = Vec::new();
-        self.handovers.iter().for_each(|handover| handover.take(&mut left));
+        for handover in &self.handovers {
+            handover.take(&mut left);
+        }
         for Arrived { item, .. } in left {
             if let ClientItem::Open { delivery_queue, .. } = item {
                 delivery_queue.close();
@@ -404,7 +410,9 @@ impl Shared {
 
     fn fail_calls(&self, due_ms: u64, error: impl Fn() -> Error) {
         for handover in &self.handovers {
-            handover.calls.fail(due_ms, &error).into_iter().for_each(|task| handover.wake(task));
+            for task in handover.calls.fail(due_ms, &error) {
+                handover.wake(task);
+            }
         }
     }
 
@@ -434,7 +442,9 @@ impl Shared {
 
     /// Makes the inbox reject further requests.
     pub(crate) fn close(&self) {
-        self.handovers.iter().for_each(|handover| handover.close());
+        for handover in &self.handovers {
+            handover.close();
+        }
     }
 
     fn report_ready(&self, outbox: OutboxId) {

@@ -85,7 +85,9 @@ impl Monitor {
         }
         self.figures.set_status(status);
         let next = self.looks.lock().pop_front();
-        next.into_iter().for_each(|(look, _)| look(replica, scheduler));
+        if let Some((look, _)) = next {
+            look(replica, scheduler);
+        }
     }
 
     /// Returns the members, unless they are changing, or this server may not know the current ones.
@@ -98,7 +100,8 @@ impl Monitor {
         &self,
         read: impl FnOnce(&Replica, &Scheduler) -> T + Send + 'static,
     ) -> Option<T> {
-        let ((sender, receiver), awaited) = (oneshot::channel(), Arc::new(()));
+        let (sender, receiver) = oneshot::channel();
+        let awaited = Arc::new(());
         let look: Look = Box::new(move |replica, scheduler| drop(sender.send(read(replica, scheduler))));
         {
             let mut looks = self.looks.lock();
@@ -175,7 +178,8 @@ pub async fn load(
     let question = Question::Load(LoadQuestion { tenant });
     let (own, answers) =
         tokio::join!(load::of(handles, caller.tenant.clone()), ask_all(handles, &question, deadline_ms));
-    let (mut rankings, mut absent) = (vec![own?], Vec::new());
+    let mut rankings = vec![own?];
+    let mut absent = Vec::new();
     for (_, answer) in answers {
         match answer {
             Ok(ranking) => rankings.push(ranking),

@@ -128,8 +128,10 @@ impl Pacer {
     /// Returns the number of requests in the next batch, and what they cost.
     fn next_batch(&self, request_rate: Option<u64>, write_rate: Option<u64>) -> (usize, Cost) {
         let part = |rate: Option<u64>| rate.map_or(u64::MAX, |rate| rate / BATCHES_PER_SECOND);
-        let (requests_max, written_bytes_max) = (part(request_rate), part(write_rate));
-        let (mut count, mut total) = (0, Cost::default());
+        let requests_max = part(request_rate);
+        let written_bytes_max = part(write_rate);
+        let mut count = 0;
+        let mut total = Cost::default();
         for (_, request) in &self.held {
             if count > 0 && (total.requests >= requests_max || total.written_bytes >= written_bytes_max) {
                 break;
@@ -191,7 +193,8 @@ mod tests {
         let tenants = Registry::default();
         set_rate(&tenants, Some(200));
         let traffic = Traffic::new(Arc::clone(&tenants), Flow::default()).of(&name("shop"));
-        let (mut pacer, mut outgoing) = (Pacer::new(Arc::clone(&traffic)), requests(1_000));
+        let mut pacer = Pacer::new(Arc::clone(&traffic));
+        let mut outgoing = requests(1_000);
         // A stream can use half of the bucket at once.
         let first = sent(&mut pacer, &mut outgoing);
         assert!((100..=104).contains(&first.len()) && !pacer.is_idle(), "{}", first.len());

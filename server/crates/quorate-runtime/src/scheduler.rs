@@ -154,8 +154,12 @@ impl Scheduler {
         for outbox in std::mem::take(&mut self.lost) {
             self.close(outbox, replica, host, now);
         }
-        drained.disk.drain(..).for_each(|input| replica.step(Input::Disk(input), now));
-        drained.peers.drain(..).for_each(|item| host.step_peer(item, replica, now));
+        for input in drained.disk.drain(..) {
+            replica.step(Input::Disk(input), now);
+        }
+        for item in drained.peers.drain(..) {
+            host.step_peer(item, replica, now);
+        }
         for outbox in drained.ready.drain(..) {
             // The outbox may have got further replies since it was read.
             if self.delivery_queues.get(&outbox).is_some_and(|queue| !queue.is_full()) {
@@ -164,7 +168,9 @@ impl Scheduler {
             replica.step(Input::Client(ClientInput::Ready { outbox }), now);
         }
         self.attend(&mut drained.woken, replica, now);
-        drained.clients.drain(..).for_each(|arrived| self.queues.add(arrived));
+        for arrived in drained.clients.drain(..) {
+            self.queues.add(arrived);
+        }
         // Before the requests are begun: they may have kept later ones of their clients from being read.
         let received_until_ms = is_tick_due.then(|| self.received_until_ms(host, now));
         self.step_clients(replica, host, now);
@@ -370,12 +376,15 @@ impl Scheduler {
     /// The end of a turn: passes the replica's replies and events to their outboxes.
     pub fn deliver(&mut self, replica: &mut Replica, host: &mut impl Host, now: Now) {
         let mut full = BTreeSet::new();
-        let (paced, total) = (replica.effects().paced.clone(), replica.effects().outbox.len());
+        let paced = replica.effects().paced.clone();
+        let total = replica.effects().outbox.len();
         let mut deliveries = replica.effects_mut().outbox.drain(..);
         while let Some(&(outbox, _)) = deliveries.as_slice().first() {
             // Consecutive deliveries to one outbox are pushed together.
-            let run = deliveries.as_slice().iter().take_while(|(next, _)| *next == outbox);
-            let count = run.inspect(|(_, delivery)| host.on_delivery(outbox, delivery)).count();
+            let count = deliveries.as_slice().iter().take_while(|(next, _)| *next == outbox).count();
+            for (_, delivery) in &deliveries.as_slice()[..count] {
+                host.on_delivery(outbox, delivery);
+            }
             let are_paced = (total - deliveries.len()..).map(|index| paced.contains(&index));
             let run = deliveries.by_ref().take(count).map(|(_, delivery)| delivery);
             if outbox == self.calls {
@@ -394,7 +403,9 @@ impl Scheduler {
         drop(deliveries);
         self.update_reservations(replica, now);
         let released = self.held.extract_if(.., |outbox| !replica.workload().defers_many(*outbox));
-        released.filter_map(|outbox| self.delivery_queues.get(&outbox)).for_each(|queue| queue.release());
+        for queue in released.filter_map(|outbox| self.delivery_queues.get(&outbox)) {
+            queue.release();
+        }
         let is_full = |outbox: &OutboxId| self.delivery_queues.get(outbox).is_some_and(|queue| queue.is_full());
         full.retain(|outbox| replica.workload().has_large_reads(*outbox));
         full.extend(replica.workload().waiting_readers().filter(is_full));

@@ -381,7 +381,7 @@ impl Settings {
         let configured = self.data_dir.clone().unwrap_or_else(|| PathBuf::from("quorate-data"));
         let zoo_cfg_dirs = &self.zoo_cfg.data_dirs;
         let is_derived = zoo_cfg_dirs.iter().any(|dir| dir.join(location::DATA_DIR) == configured);
-        let file_dir = self.config.as_deref().and_then(Path::parent).filter(|_| configured.is_relative());
+        let file_dir = if configured.is_relative() { self.config.as_deref().and_then(Path::parent) } else { None };
         let initialize = self.initialize == Some(true);
         let missing_volume = volumes::missing_volume(&configured);
         DataDirSearch { configured, is_derived, zoo_cfg_dirs, file_dir, missing_volume }
@@ -404,7 +404,8 @@ impl Settings {
 }
 
 fn session_timeout_ms_max(set: Option<u32>) -> Result<u32, ConfigError> {
-    let (ms, possible) = (set.unwrap_or(SESSION_TIMEOUT_MS_MAX), SESSION_TIMEOUT_MS_MAX..=HIGHEST_SESSION_TIMEOUT_MS);
+    let ms = set.unwrap_or(SESSION_TIMEOUT_MS_MAX);
+    let possible = SESSION_TIMEOUT_MS_MAX..=HIGHEST_SESSION_TIMEOUT_MS;
     let reason = format!("it must be {} to {}", possible.start(), possible.end());
     check("session_timeout_ms_max", ms, possible.contains(&ms), &reason).map(|()| ms)
 }

@@ -100,7 +100,9 @@ impl Server {
         auth::start(&authenticator, &handles, &tasks);
         let peers = peer.map(|socket| socket.start(config, &replica, &snapshots, &descriptors, &handles, &tasks));
         let (peers, peer_address) = peers.transpose()?.unzip();
-        peers.iter().for_each(|peers| monitor::connect(&handles, peers));
+        if let Some(peers) = &peers {
+            monitor::connect(&handles, peers);
+        }
         tasks.spawn_until_stop(monitor::record(Arc::clone(&handles), authenticator.clone()));
         unlisted_voters::start(config, &handles, &tasks);
         let (grpc, grpc_listeners) = grpc.start(config, snapshots, &handles, &authenticator, &ports)?;

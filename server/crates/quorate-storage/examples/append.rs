@@ -123,7 +123,8 @@ fn measure_start(directory: &Path) -> Result<(), Failure> {
 }
 
 fn read_all(log: &Log<RealDisk>) -> Result<usize, Failure> {
-    let (mut after, mut records) = (log.start().zxid, 0);
+    let mut after = log.start().zxid;
+    let mut records = 0;
     loop {
         let frames = log.read(after, 1024 * 1024)?;
         let Some(last) = frames.last() else { return Ok(records) };

@@ -8,7 +8,9 @@ pub(crate) fn crc32c(bytes: &[u8]) -> u32 {
 /// CRC-32C of adjacent parts.
 pub(crate) fn crc32c_parts<'a>(parts: impl Iterator<Item = &'a [u8]>) -> u32 {
     let mut digest = crc_fast::Digest::new(crc_fast::CrcAlgorithm::Crc32Iscsi);
-    parts.for_each(|part| digest.update(part));
+    for part in parts {
+        digest.update(part);
+    }
     u32::try_from(digest.finalize()).expect("a 32-bit checksum")
 }
 

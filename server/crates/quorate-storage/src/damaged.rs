@@ -76,7 +76,8 @@ pub(crate) fn set_aside_if_marked<D: Disk>(dir: &DataDir<D>, current: u64) -> Re
 fn set_aside<D: Disk>(dir: &DataDir<D>, current: u64, new_name: fn(u64) -> String) -> Result<(), IoError> {
     for generation in dir.generations()? {
         if generation != current {
-            let (from, to) = (layout::generation_dir(generation), new_name(generation));
+            let from = layout::generation_dir(generation);
+            let to = new_name(generation);
             // The removal of the reserve is durable before the rename. Otherwise the damaged generation could keep the
             // reserve, and the reserved space would be lost.
             reserve::release(dir, generation)?;

@@ -464,7 +464,8 @@ impl<D: Disk> Log<D> {
         if self.has_failed_batch && !fits(self) {
             self.end_segment()?;
         }
-        let (sequence, fits) = (self.next_sequence, fits(self));
+        let sequence = self.next_sequence;
+        let fits = fits(self);
         let hints = header.hints;
         let batch = BatchHeader { sequence, durable_sequence: sequence - 1, ..header };
         if fits {
@@ -476,7 +477,8 @@ impl<D: Disk> Log<D> {
             }
         } else {
             let mut segment = self.take_segment(DATA_OFFSET + batch.total_bytes())?;
-            (segment.start, segment.last) = (self.last, self.last);
+            segment.start = self.last;
+            segment.last = self.last;
             // The header of the segment is written with its first batch, so a change of segment costs no extra sync.
             let block = self.header_of(&segment, sequence);
             if let Err(error) = self.writer.write_durably(&mut segment, batch, frames, Some(&block)) {

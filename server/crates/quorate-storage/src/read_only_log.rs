@@ -86,7 +86,8 @@ impl<D: Disk> ReadOnlyLog<D> {
         if !matches!(log.position(at.zxid), Ok(Some(found)) if found == at) {
             // The records there belong to another history.
             log.segments.clear();
-            (log.start, log.last) = (at, at);
+            log.start = at;
+            log.last = at;
         }
         Ok(Some(log))
     }
@@ -94,7 +95,7 @@ impl<D: Disk> ReadOnlyLog<D> {
     fn new(dir: DataDir<D>, meta: Meta, (scan, damage): (Scan<D::File>, Option<Corruption>)) -> ReadOnlyLog<D> {
         let start = scan.segments.first().map_or(scan.last, |segment| segment.start);
         let commit = scan.hints.commit.min(scan.last.zxid);
-        let torn_tail = scan.invalid_tail.filter(|_| damage.is_none()).map(TornTail::from);
+        let torn_tail = if damage.is_none() { scan.invalid_tail.map(TornTail::from) } else { None };
         ReadOnlyLog { dir, meta, segments: scan.segments, start, last: scan.last, commit, torn_tail, damage }
     }
 
@@ -241,7 +242,8 @@ mod tests {
     #[test]
     fn log_of_running_server_can_be_read() {
         let disk = SimDisk::new(7, Faults::default());
-        let (cluster, server) = (ClusterId(3), ServerId(1));
+        let cluster = ClusterId(3);
+        let server = ServerId(1);
         Storage::initialize(disk.clone(), cluster, server, Completeness::Complete, Salt(9)).unwrap();
         let options = Options { segment_bytes: 64 * 1024, ..Options::default() };
         let (mut storage, _) = Storage::open(disk.clone(), &options).unwrap();
@@ -315,7 +317,8 @@ mod tests {
                 Frame::encode(kind, Zxid::new(Epoch(1), counter), storage.log.last().chain, &[counter as u8; 40]);
             storage.log.append(&[frame], &LogHints::default()).unwrap();
             if counter == snapshot_at {
-                let (position, epochs) = (storage.log.last(), vec![(Epoch(1), counter)]);
+                let position = storage.log.last();
+                let epochs = vec![(Epoch(1), counter)];
                 let header = SnapshotHeader { cluster_id, position, epochs, config: bytes::Bytes::new() };
                 let writer = storage.snapshots.begin(&header).unwrap();
                 writer.finish(&SnapshotFooter::default(), || true).unwrap().unwrap();

@@ -127,14 +127,18 @@ impl<D: Disk> Snapshots<D> {
     ) -> Result<Snapshots<D>, IoError> {
         let SnapshotOptions { kept_min, flush_bytes, segment_bytes, archives } = options;
         let dir = SnapshotDir::new(dir.clone(), cluster_id, generation, flush_bytes);
-        let (infos, damaged, condemned, unreadable) = (BTreeMap::new(), Vec::new(), BTreeSet::new(), None);
+        let infos = BTreeMap::new();
+        let damaged = Vec::new();
+        let condemned = BTreeSet::new();
+        let unreadable = None;
         let mut snapshots = Snapshots { dir, kept_min, segment_bytes, archives, infos, damaged, condemned, unreadable };
         snapshots.load()?;
         Ok(snapshots)
     }
 
     fn load(&mut self) -> Result<(), IoError> {
-        let (data_dir, dir) = (self.dir.data_dir().clone(), layout::generation_dir(self.generation()));
+        let data_dir = self.dir.data_dir().clone();
+        let dir = layout::generation_dir(self.generation());
         // Makes the last rename durable, before older snapshots are purged because of the renamed snapshot.
         data_dir.sync_dir(&dir)?;
         for name in data_dir.disk.list(&dir).during("list", &dir)? {

@@ -209,7 +209,8 @@ impl<D: Disk> Storage<D> {
         let Meta { generation, cluster_id, durable_batch, .. } = *meta.get();
         if !dir.generations()?.contains(&generation) {
             // The meta record may be outdated, and another generation may have the data. So none is removed.
-            let (file, reason) = (layout::generation_dir(generation), "the directory is missing".to_owned());
+            let file = layout::generation_dir(generation);
+            let reason = "the directory is missing".to_owned();
             return Err(OpenError::Corrupt(Corruption { file, offset: 0, batch: None, after: Zxid::ZERO, reason }));
         }
         damaged::set_aside_if_marked(&dir, generation)?;

@@ -95,8 +95,10 @@ impl Gate {
     ) -> (Gate, GateKeeper) {
         let (position, gate) = watch::channel(Position::Wait);
         let targets = Arc::new(Targets::new(config, permits, metrics.relays.clone()));
-        let (server, views) = (published.header().server, published.takeover());
-        let (check, has_caught_up) = (RelayCheck::of(config), false);
+        let server = published.header().server;
+        let views = published.takeover();
+        let check = RelayCheck::of(config);
+        let has_caught_up = false;
         (Gate(gate), GateKeeper { position, targets, check, published, inbox, views, server, metrics, has_caught_up })
     }
 
@@ -133,7 +135,8 @@ impl GateKeeper {
         let mut views = self.views.clone();
         loop {
             let view = views.borrow_and_update().clone();
-            let (phase, duty) = (view.phase(), self.duty(&view));
+            let phase = view.phase();
+            let duty = self.duty(&view);
             let number = phase.map_or(0, |phase| phase as i64);
             if self.metrics.phase.set(number) != number {
                 tracing::info!(phase = phase.map(Phase::name), "takeover of ZooKeeper");
@@ -151,14 +154,15 @@ impl GateKeeper {
 
     fn duty(&self, view: &TakeoverView) -> Duty {
         let wants_relays = !self.targets.is_empty();
-        let Some(takeover) = view.takeover.as_ref().filter(|_| !view.decides) else {
+        if view.decides {
             // A state that was never ZooKeeper's is not for the clients that this server should relay.
-            return if view.decides && (view.takeover.is_some() || !wants_relays) {
+            return if view.takeover.is_some() || !wants_relays {
                 Duty::Serve { may_return: view.phase() == Some(Phase::Leading) }
             } else {
                 Duty::Wait
             };
-        };
+        }
+        let Some(takeover) = &view.takeover else { return Duty::Wait };
         match (takeover.owed_step(self.server, wants_relays), takeover.phase) {
             (Some(step), _) => Duty::Request(step),
             (None, Phase::Following) if !wants_relays => Duty::Refuse,

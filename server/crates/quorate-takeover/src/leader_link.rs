@@ -79,7 +79,9 @@ impl LeaderLink {
                 .map_err(|_| ErrorKind::TimedOut)??,
             None => Io::Left(stream),
         };
-        let (address, received, last_received) = (address.to_owned(), BytesMut::new(), Instant::now());
+        let address = address.to_owned();
+        let received = BytesMut::new();
+        let last_received = Instant::now();
         let mut link = LeaderLink { address, epoch: Epoch(0), io, received, last_received };
         match link.greet(config).await {
             Ok(()) => Ok(link),

@@ -59,7 +59,9 @@ pub fn start(
 ) -> std::io::Result<Gate> {
     let metrics = TakeoverMetrics::register(metrics);
     if !config.follow.is_empty() {
-        let (inbox, views, metrics) = (inbox.clone(), published.takeover(), metrics.clone());
+        let inbox = inbox.clone();
+        let views = published.takeover();
+        let metrics = metrics.clone();
         Observer::start(config.clone(), inbox, views, *clock, metrics, tasks.token(), stop.clone())?;
     }
     let (gate, keeper) = Gate::new(config, inbox.clone(), Arc::clone(published), permits, metrics);

@@ -58,7 +58,9 @@ fn encode(mut state: State, zxid: Zxid, hash_seed: u64, now_ms: i64) -> Result<E
         return Err(RefusedZnode { path, reason: "its parent is missing or ephemeral".to_owned() });
     }
     tree.mark_as_followed();
-    let (digest, znodes, mut encoder) = (tree.digest(), tree.znode_count(), SnapshotEncoder::new(&mut tree));
+    let digest = tree.digest();
+    let znodes = tree.znode_count();
+    let mut encoder = SnapshotEncoder::new(&mut tree);
     let chunks = std::iter::from_fn(|| encoder.next_chunk(&tree, RESTORE_CHUNK_BYTES_MAX)).collect();
     Ok(Encoded { chunks, digest, znodes })
 }

@@ -117,7 +117,8 @@ impl Observer {
 
     /// Tells the replica about the connection with ZooKeeper.
     async fn report(&self) -> Infallible {
-        let (mut source, mut last_live) = (self.source.subscribe(), Instant::now());
+        let mut source = self.source.subscribe();
+        let mut last_live = Instant::now();
         // Those of earlier takeovers and terms.
         let mut earlier_writes = self.metrics.late_writes.get();
         loop {
@@ -126,7 +127,8 @@ impl Observer {
                 self.late_writers.take();
             }
             let lag = self.oldest.get().map_or(Duration::ZERO, |received| received.elapsed());
-            let (lag_ms, late_writes) = (lag.as_millis() as u64, self.metrics.late_writes.get() - earlier_writes);
+            let lag_ms = lag.as_millis() as u64;
+            let late_writes = self.metrics.late_writes.get() - earlier_writes;
             let report = Source { lag_ms, late_writes, ..source.borrow_and_update().clone() };
             if report.state == SourceState::Live || !self.takeover().phase.follows() {
                 last_live = Instant::now();
@@ -166,7 +168,9 @@ impl Observer {
         call(&self.inbox, LocalOp::Sync).await.map_err(Problem::NotStored)?;
         let link = self.find_leader().await;
         let wanted = self.choose_wanted(&link)?;
-        let (began, address, epoch) = (Instant::now(), link.address.clone(), link.epoch);
+        let began = Instant::now();
+        let address = link.address.clone();
+        let epoch = link.epoch;
         tracing::info!(address, epoch = epoch.0, "connected to ZooKeeper's leader");
         self.source.send_replace(Source { state: SourceState::Loading, address, epoch, ..Source::default() });
         let backlog = Backlog::default();
@@ -268,7 +272,8 @@ impl Observer {
 
     /// Proposes the txns, and checks the state after them.
     async fn propose(&self, txns: &[ObservedTxn]) -> Result<(), Problem> {
-        let (caller, mut last) = (Arc::new(Caller::server()), Zxid::ZERO);
+        let caller = Arc::new(Caller::server());
+        let mut last = Zxid::ZERO;
         let mut requests = Vec::with_capacity(txns.len());
         for (tag, txn) in (0..).zip(txns) {
             let record = LogRecord::decode(&txn.record)?;
@@ -292,7 +297,8 @@ impl Observer {
 
     async fn call_in_order(&self, requests: Vec<(Tag, Request)>) -> Result<(), Error> {
         let closed = || Error::new(Code::Unavailable, "the server is shutting down");
-        let (mut unanswered, (sender, mut receiver)) = (requests.len(), self.inbox.open(Order::Fifo));
+        let mut unanswered = requests.len();
+        let (sender, mut receiver) = self.inbox.open(Order::Fifo);
         sender.send(requests).await.map_err(|_| closed())?;
         let mut deliveries = Vec::new();
         while unanswered > 0 {

@@ -86,7 +86,8 @@ impl Protocol {
         loop {
             match protocol.link.receive(SYNCHRONIZING_SILENCE_MAX, FromLeader::decode).await? {
                 FromLeader::Snap(zxid) => {
-                    (protocol.last, state) = (zxid, keeps_past.then(State::default));
+                    protocol.last = zxid;
+                    state = keeps_past.then(State::default);
                     protocol.receive_snapshot(state.as_mut()).await?;
                 }
                 // In its own epoch, the leader has only informed this observer sooner than it has applied the txns.
@@ -101,7 +102,8 @@ impl Protocol {
                     (Some(txn), None) => backlog.push(txn)?,
                 },
                 FromLeader::NewLeader { zxid, configuration } => {
-                    (new_leader, protocol.configuration) = (zxid, configuration);
+                    new_leader = zxid;
+                    protocol.configuration = configuration;
                     protocol.link.send(ToLeader::Ack(zxid)).await?;
                 }
                 FromLeader::Ping(zxid) => protocol.link.send(ToLeader::Ping(zxid)).await?,
@@ -119,7 +121,9 @@ impl Protocol {
         loop {
             decoder.push(&self.link.received.split());
             while let Some(part) = decoder.next()? {
-                state.iter_mut().for_each(|state| state.restore(&part));
+                if let Some(state) = &mut state {
+                    state.restore(&part);
+                }
             }
             if let Some(rest) = decoder.rest_of_stream() {
                 self.link.received.extend_from_slice(rest);
@@ -206,7 +210,8 @@ impl Backlog {
             }
             self.changed.notified().await;
         }
-        let (mut taken, before) = (Vec::<ObservedTxn>::new(), self.bytes.get());
+        let mut taken = Vec::<ObservedTxn>::new();
+        let before = self.bytes.get();
         while taken.len() < count_max
             && before - self.bytes.get() < bytes_max
             && taken.last().is_none_or(|last| last.sentinel_of.is_none())

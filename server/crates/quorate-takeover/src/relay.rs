@@ -66,8 +66,9 @@ pub struct Relay {
 
 impl Targets {
     pub(super) fn new(config: &TakeoverConfig, permits: Arc<Semaphore>, gauge: Gauge) -> Targets {
-        let (plain, encrypted, log_limiter) =
-            (config.relay.clone(), config.relay_tls.clone(), LogRateLimiter::default());
+        let plain = config.relay.clone();
+        let encrypted = config.relay_tls.clone();
+        let log_limiter = LogRateLimiter::default();
         Targets { plain, encrypted, next: AtomicUsize::new(0), permits, gauge, log_limiter }
     }
 
@@ -101,7 +102,8 @@ impl Targets {
 
 impl OpenRelays {
     pub(super) fn new(targets: Arc<Targets>) -> OpenRelays {
-        let (all, encrypted) = (TaskTracker::new(), TaskTracker::new());
+        let all = TaskTracker::new();
+        let encrypted = TaskTracker::new();
         OpenRelays { targets, all, encrypted, cut: CancellationToken::new(), sessions: Mutex::default() }
     }
 
@@ -167,8 +169,8 @@ impl Relay {
     async fn pass(&mut self, client: impl AsyncRead + AsyncWrite + Unpin, received: &[u8]) -> io::Result<()> {
         let Some(mut zookeeper) = self.relays.targets.connect(self.port).await else { return Ok(()) };
         zookeeper.write_all(received).await?;
-        let ((mut from_client, mut to_client), (mut from_zookeeper, mut to_zookeeper)) =
-            (tokio::io::split(client), zookeeper.split());
+        let (mut from_client, mut to_client) = tokio::io::split(client);
+        let (mut from_zookeeper, mut to_zookeeper) = zookeeper.split();
         let requests = async {
             tokio::io::copy(&mut from_client, &mut to_zookeeper).await?;
             to_zookeeper.shutdown().await?;

@@ -108,7 +108,8 @@ impl RelayCheck {
 async fn check(port: Port, own: SocketAddr, targets: &[String]) -> Result<&str, String> {
     let answers = join_all(targets.iter().map(|target| timeout(ANSWER_TIMEOUT, ask(port, own, target)))).await;
     let setting = if port == Port::Plain { "relay_zookeeper" } else { "relay_zookeeper_tls" };
-    let (mut serving, mut reasons) = (None, Vec::new());
+    let mut serving = None;
+    let mut reasons = Vec::new();
     for (target, answer) in targets.iter().zip(answers) {
         match answer {
             Ok(Ok(Answer::Serves)) => serving = Some(target.as_str()),
@@ -128,7 +129,8 @@ async fn check(port: Port, own: SocketAddr, targets: &[String]) -> Result<&str, 
 
 async fn ask(port: Port, own: SocketAddr, target: &str) -> io::Result<Answer> {
     let mut stream = TcpStream::connect(target).await?;
-    let (local, peer) = (stream.local_addr()?, stream.peer_addr()?);
+    let local = stream.local_addr()?;
+    let peer = stream.peer_addr()?;
     if peer == own || own.ip().is_unspecified() && peer.port() == own.port() && peer.ip() == local.ip() {
         return Ok(Answer::Wrong("this server's own address"));
     }

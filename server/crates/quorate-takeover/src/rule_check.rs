@@ -103,7 +103,9 @@ impl RuleCheck {
             let advice = "set DigestAuthenticationProvider.digestAlg to SHA1 there, with new digests in the ACLs";
             differences.push(format!("ZooKeeper hashes passwords with another algorithm: {advice}"));
         }
-        if let Some(max) = self.session_timeout_ms_max.filter(|_| !is_thrown_out) {
+        if let Some(max) = self.session_timeout_ms_max
+            && !is_thrown_out
+        {
             let longer = max.cast_signed() + 1;
             if Answers::get(target, longer, &[], relays).await?.granted.timeout_ms >= longer {
                 differences.push(format!(
@@ -173,7 +175,8 @@ async fn has_other_digests(target: &str, relays: &OpenRelays) -> io::Result<bool
     let identity = quorate_tree::acl::digest_identity(LOGIN);
     let login = Request::Auth { kind: 0, scheme: "digest".into(), credentials: Some(LOGIN.as_bytes()) };
     let write = failing_write(Acl { perms: 31, scheme: "digest".into(), id: identity.id.as_str().into() });
-    let (answers, denial) = (Answers::get(target, 1, &[login, write], relays).await?, Code::NoAuth.zookeeper());
+    let answers = Answers::get(target, 1, &[login, write], relays).await?;
+    let denial = Code::NoAuth.zookeeper();
     Ok(
         matches!(answers.response(OpCode::Multi), Some(Response::Multi(results)) if results.last() == Some(&OpResult::Error(denial))),
     )
@@ -189,13 +192,15 @@ fn failing_write(entry: Acl<'_>) -> Request<'_> {
 }
 
 fn new_session(timeout_ms: i32) -> ConnectRequest<'static> {
-    let (last_zxid_seen, password) = (Zxid::ZERO, Some(&[0; 16][..]));
+    let last_zxid_seen = Zxid::ZERO;
+    let password = Some(&[0; 16][..]);
     ConnectRequest { protocol_version: 0, last_zxid_seen, timeout_ms, session_id: 0, password, read_only: Some(false) }
 }
 
 /// Returns what ZooKeeper sends until it closes the connection.
 async fn exchange(target: &str, request: &[u8]) -> io::Result<BytesMut> {
-    let (mut stream, mut answer) = (TcpStream::connect(target).await?, Vec::new());
+    let mut stream = TcpStream::connect(target).await?;
+    let mut answer = Vec::new();
     // ZooKeeper resets a connection whose request it does not read to the end.
     if stream.write_all(request).await.is_ok() {
         let _ = stream.take(ANSWER_BYTES_MAX).read_to_end(&mut answer).await;

@@ -111,11 +111,17 @@ impl State {
             Txn::OpenSession { timeout_ms } => drop(self.sessions.insert(*session, *timeout_ms)),
             Txn::CloseSession { paths } => {
                 self.sessions.remove(session);
-                paths.iter().for_each(|path| self.delete(znode_path(path.0), *zxid));
+                for path in paths {
+                    self.delete(znode_path(path.0), *zxid);
+                }
                 self.delete_ephemerals(*session, *zxid);
             }
             Txn::Multi(operations) if operations.contains(&Txn::Error) => {}
-            Txn::Multi(operations) => operations.iter().for_each(|txn| self.apply_change(txn, *zxid, *time_ms)),
+            Txn::Multi(operations) => {
+                for txn in operations {
+                    self.apply_change(txn, *zxid, *time_ms);
+                }
+            }
             txn => self.apply_change(txn, *zxid, *time_ms),
         }
     }
@@ -134,7 +140,8 @@ impl State {
             Txn::SetAcl { path, acl, aversion } => {
                 let acl = self.acls.add(acl_of(acl.as_deref()));
                 if let Some(znode) = self.znodes.get_mut(znode_path(path.0)) {
-                    (znode.acl, znode.stat.aversion) = (acl, *aversion);
+                    znode.acl = acl;
+                    znode.stat.aversion = *aversion;
                 }
             }
             Txn::OpenSession { .. } | Txn::CloseSession { .. } | Txn::Multi(_) | Txn::Check | Txn::Error => {}
@@ -195,7 +202,9 @@ impl State {
     /// Deletes the ephemerals of a session. Returns their number.
     fn delete_ephemerals(&mut self, session: SessionId, zxid: Zxid) -> usize {
         let owned = self.owned.remove(&session.0).unwrap_or_default();
-        owned.iter().for_each(|path| self.delete(path, zxid));
+        for path in &owned {
+            self.delete(path, zxid);
+        }
         owned.len()
     }
 

@@ -34,7 +34,8 @@ struct Bench {
 fn main() {
     let mut args = std::env::args().skip(1);
     let mut number = |default| args.next().map_or(default, |arg| arg.parse().expect("both arguments must be numbers"));
-    let (znodes, directories): (usize, usize) = (number(1_000_000), number(1000));
+    let znodes: usize = number(1_000_000);
+    let directories: usize = number(1000);
     let mut bench = Bench {
         tree: Tree::new(7),
         pending: Pending::new(7),
@@ -131,14 +132,17 @@ impl Bench {
 
     /// Measures preparing and applying separately, in batches of [`PIPELINE`] txns.
     fn measure_writes(&mut self, ops: Vec<WriteOp>, name: &str) {
-        let (mut preparing, mut applying) = (Vec::new(), Vec::new());
+        let mut preparing = Vec::new();
+        let mut applying = Vec::new();
         for batch in ops.chunks_exact(PIPELINE) {
             let batch = batch.to_vec();
             let began = cpu_time();
             let txns: Vec<_> = batch.into_iter().map(|op| self.prepare(op)).collect();
             preparing.push(cpu_time() - began);
             let began = cpu_time();
-            txns.into_iter().for_each(|txn| self.apply(txn));
+            for txn in txns {
+                self.apply(txn);
+            }
             applying.push(cpu_time() - began);
         }
         report(&format!("{name}: prepare"), preparing);
@@ -147,23 +151,27 @@ impl Bench {
 
     fn measure_size(&mut self) {
         const SLICE_ZNODES: usize = 4_096;
-        let (query, began) = (SizeQuery { path: Path::root(), limit: 20 }, cpu_time());
+        let query = SizeQuery { path: Path::root(), limit: 20 };
+        let began = cpu_time();
         let mut size = self.tree.begin_measurement(&query, &self.caller.clone().into()).expect("the root is open");
-        let (mut longest, mut is_complete) = (Duration::ZERO, false);
+        let mut longest = Duration::ZERO;
+        let mut is_complete = false;
         while !is_complete {
             let slice = cpu_time();
             is_complete = size.advance(&self.tree, SLICE_ZNODES).is_some();
             longest = longest.max(cpu_time() - slice);
         }
         self.tree.end_measurement(size);
-        let (ms, longest_us) = ((cpu_time() - began).as_millis(), longest.as_micros());
+        let ms = (cpu_time() - began).as_millis();
+        let longest_us = longest.as_micros();
         println!("size of the tree              {ms:>9} ms, longest slice {longest_us} us");
     }
 
     fn measure_snapshot(&mut self) -> Vec<Bytes> {
         let began = cpu_time();
         let mut encoder = SnapshotEncoder::new(&mut self.tree);
-        let (mut chunks, mut longest_us) = (Vec::new(), ((cpu_time() - began).as_nanos() as u64) / 1000);
+        let mut chunks = Vec::new();
+        let mut longest_us = ((cpu_time() - began).as_nanos() as u64) / 1000;
         loop {
             let slice = cpu_time();
             let Some(chunk) = encoder.next_chunk(&self.tree, 256 * 1024) else { break };

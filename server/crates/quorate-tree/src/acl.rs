@@ -147,7 +147,8 @@ fn is_distinguished_name(id: &str) -> bool {
     if id.is_empty() {
         return true;
     }
-    let (mut is_quoted, mut is_escaped) = (false, false);
+    let mut is_quoted = false;
+    let mut is_escaped = false;
     let mut parts = id.split(|character| {
         let separates = matches!(character, ',' | ';' | '+') && !is_quoted && !is_escaped;
         is_quoted ^= character == '"' && !is_escaped;

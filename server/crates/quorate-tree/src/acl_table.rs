@@ -67,7 +67,8 @@ impl AclTable {
         if acl.is_open() {
             return AclId::OPEN;
         }
-        let (hasher, slots) = (&self.hasher, &mut self.slots);
+        let hasher = &self.hasher;
+        let slots = &mut self.slots;
         let hash = hasher.hash_one(acl);
         if let Some(id) = self.by_content.find(hash, |id| slots[id.0].acl == *acl) {
             slots[id.0].references += 1;
@@ -164,7 +165,8 @@ mod tests {
     fn equal_acls_share_an_id_until_the_last_release() {
         let mut table = AclTable::new(1);
         assert_eq!(table.acquire(&Acl::OPEN), AclId::OPEN);
-        let (a, b) = (table.acquire(&acl("a:x")), table.acquire(&acl("b:x")));
+        let a = table.acquire(&acl("a:x"));
+        let b = table.acquire(&acl("b:x"));
         assert_ne!(a, b);
         assert_eq!(table.acquire(&acl("a:x")), a);
         assert_eq!((table.len(), table.acl(a)), (3, &acl("a:x")));

@@ -122,7 +122,8 @@ mod tests {
         let restored = TxnAges::decode(&ages.encode()).unwrap();
         assert_eq!(restored, ages);
         for minute in (1..=minutes).step_by(997) {
-            let (age, exact) = (restored.clock_ms - restored.created_ms(Zxid(minute)), (minutes - minute) * 60_000);
+            let age = restored.clock_ms - restored.created_ms(Zxid(minute));
+            let exact = (minutes - minute) * 60_000;
             assert!(age <= exact && age + exact / RESOLUTION + 60_000 >= exact, "{age} of {exact}");
         }
     }

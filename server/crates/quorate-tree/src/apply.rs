@@ -129,7 +129,8 @@ impl Tree {
         let overwritten = OverwrittenStat::of_parent(before.stat());
 
         let acl_id = self.acls.acquire(acl);
-        let (data_slice, last_view) = (data.map(|data| &data[..]), self.views.last_view());
+        let data_slice = data.map(|data| &data[..]);
+        let last_view = self.views.last_view();
         let new = NewZnode { parent, name, data: data_slice, kind, acl: acl_id, zxid, time_ms, last_view };
         let id = self.slab.insert(Znode::new(&new, &self.values));
         self.index.insert(&self.slab, id);
@@ -228,7 +229,9 @@ impl Tree {
         let znode = &mut self.slab[id];
         let before_image = BeforeImage { kind: znode.kind(), overwritten: OverwrittenStat::of_znode(znode.stat()) };
         let previous_data = znode.replace_data(data.map(|data| &data[..]), &self.values);
-        (znode.version, znode.mzxid, znode.mtime_ms) = (version, zxid, time_ms);
+        znode.version = version;
+        znode.mzxid = zxid;
+        znode.mtime_ms = time_ms;
         let stat = znode.stat();
         self.add_usage(id, path);
         self.update_quota(path);

@@ -65,11 +65,13 @@ impl Children {
             return self.push_last(id, name, name_of);
         }
         let Err(at) = self.search(name, name_of) else { panic!("child {name:?} is in the list already") };
-        let (mut chunk, mut offset) = (at.chunk as usize, at.offset as usize);
+        let mut chunk = at.chunk as usize;
+        let mut offset = at.offset as usize;
         if self.chunks[chunk].ids.len() == CHUNK_MAX {
             self.split(chunk, name_of);
             if offset > CHUNK_MAX / 2 {
-                (chunk, offset) = (chunk + 1, offset - CHUNK_MAX / 2);
+                chunk += 1;
+                offset -= CHUNK_MAX / 2;
             }
         }
         Arc::make_mut(&mut self.chunks[chunk]).insert(offset, id, name, name_of);

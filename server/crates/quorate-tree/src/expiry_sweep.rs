@@ -80,13 +80,15 @@ impl ExpirySweep {
         if tree.restore_target().is_some_and(|target| Owner(tenant_hash(&target.tenant)) == queue.owner) {
             return Some(ExpiredBatch::default());
         }
-        let (mut znodes, mut bytes) = (Vec::new(), 0);
+        let mut znodes = Vec::new();
+        let mut bytes = 0;
         for (due_ms, id) in tree.deadlines.due(queue, rest.from, rest.until_ms) {
             if bytes >= bytes_max {
                 self.left.insert(queue, Rest { from: (due_ms, id), ..rest });
                 break;
             }
-            let (znode, path) = (&tree.slab[id], tree.path_of(id));
+            let znode = &tree.slab[id];
+            let path = tree.path_of(id);
             bytes += tree.deletion_bytes(id, &path);
             znodes.push((due_ms, ExpiredZnode { path, mzxid: znode.mzxid, kind: znode.kind() }));
         }

@@ -61,8 +61,10 @@ impl<K: Eq + Hash, V> GradualMap<K, V> {
     where
         V: Default,
     {
-        let (hasher, table) = (&self.hasher, &mut self.table);
-        let (hash, has_key) = (hasher.hash_one(&key), |(other, _): &(K, V)| *other == key);
+        let hasher = &self.hasher;
+        let table = &mut self.table;
+        let hash = hasher.hash_one(&key);
+        let has_key = |(other, _): &(K, V)| *other == key;
         if table.find(hash, has_key).is_none() {
             return &mut table.insert(hash, (key, V::default()), |(key, _)| hasher.hash_one(key)).1;
         }
@@ -132,7 +134,8 @@ mod tests {
 
     #[test]
     fn map_has_the_same_entries_as_an_ordered_one_while_it_gets_shards() {
-        let (mut map, mut model) = (GradualMap::new(1), BTreeMap::new());
+        let mut map = GradualMap::new(1);
+        let mut model = BTreeMap::new();
         for step in 0..60_000_u32 {
             let key = step.wrapping_mul(2_654_435_761) % 20_011;
             match step % 5 {

@@ -127,7 +127,8 @@ mod tests {
 
     /// Fills the table in batches of 4,000 entries. Returns how many entries each batch has rehashed.
     fn fill(table: &mut GradualTable<u32>) -> Vec<usize> {
-        let (hasher, rehashed) = (FixedState::with_seed(1), Cell::new(0));
+        let hasher = FixedState::with_seed(1);
+        let rehashed = Cell::new(0);
         let hash_of = |entry: &u32| {
             rehashed.update(|count| count + 1);
             hasher.hash_one(entry)

@@ -73,7 +73,8 @@ impl Import {
     #[must_use]
     pub fn new(hash_seed: u64, zxid: Zxid, time_ms: i64) -> Import {
         let mut tree = Tree::new(hash_seed);
-        (tree.applied, tree.last_time_ms) = (zxid, time_ms);
+        tree.applied = zxid;
+        tree.last_time_ms = time_ms;
         Import { tree }
     }
 
@@ -123,14 +124,17 @@ impl Import {
 
     fn insert(&mut self, imported: &ImportedZnode<'_>) -> Result<(), ImportError> {
         let ImportedZnode { path, data, acl, kind, czxid, ctime_ms, .. } = *imported;
-        let (tree, path) = (&mut self.tree, path.as_str());
+        let tree = &mut self.tree;
+        let path = path.as_str();
         let parent_path = path::parent(path).unwrap_or("/");
         let parent = tree.lookup(parent_path).filter(|parent| !tree.slab[*parent].kind().owner().is_some());
         let parent = parent.ok_or(ImportError::Parent)?;
         if kind.owner().is_some() && tree.session(kind.owner()).is_none() {
             return Err(ImportError::Owner(kind.owner()));
         }
-        let (name, acl, last_view) = (path::name(path), tree.acls.acquire(acl), tree.views.last_view());
+        let name = path::name(path);
+        let acl = tree.acls.acquire(acl);
+        let last_view = tree.views.last_view();
         let new = NewZnode { parent, name, data, kind, acl, zxid: czxid, time_ms: ctime_ms, last_view };
         let mut znode = Znode::new(&new, &tree.values);
         imported.set_stat(&mut znode);
@@ -141,9 +145,12 @@ impl Import {
 
 impl ImportedZnode<'_> {
     fn set_stat(&self, znode: &mut Znode) {
-        (znode.czxid, znode.mzxid) = (self.czxid, self.mzxid);
-        (znode.ctime_ms, znode.mtime_ms) = (self.ctime_ms, self.mtime_ms);
-        (znode.version, znode.aversion) = (self.version, self.aversion);
+        znode.czxid = self.czxid;
+        znode.mzxid = self.mzxid;
+        znode.ctime_ms = self.ctime_ms;
+        znode.mtime_ms = self.mtime_ms;
+        znode.version = self.version;
+        znode.aversion = self.aversion;
         znode.set_creations_and_pzxid(self.creations, self.pzxid);
     }
 }

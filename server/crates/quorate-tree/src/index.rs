@@ -79,7 +79,8 @@ mod tests {
     use quorate_types::{NodeKind, Zxid};
 
     fn insert(slab: &mut Slab, index: &mut Index, parent: ZnodeId, name: &str) -> ZnodeId {
-        let (kind, acl) = (NodeKind::Persistent, AclId::OPEN);
+        let kind = NodeKind::Persistent;
+        let acl = AclId::OPEN;
         let new = NewZnode { parent, name, data: None, kind, acl, zxid: Zxid::ZERO, time_ms: 0, last_view: 0 };
         let id = slab.insert(Znode::new(&new, &Default::default()));
         index.insert(slab, id);
@@ -88,11 +89,13 @@ mod tests {
 
     #[test]
     fn znodes_are_found_until_removed() {
-        let (mut slab, mut index) = (Slab::default(), Index::new(3));
+        let mut slab = Slab::default();
+        let mut index = Index::new(3);
         let ids: alloc::vec::Vec<_> =
             (0..5000).map(|i| insert(&mut slab, &mut index, ZnodeId(i % 7), &format!("n{}", i / 7))).collect();
         for (i, id) in ids.iter().enumerate() {
-            let (parent, name) = (ZnodeId(i as u32 % 7), format!("n{}", i / 7));
+            let parent = ZnodeId(i as u32 % 7);
+            let name = format!("n{}", i / 7);
             assert_eq!(index.find(&slab, parent, name.as_bytes()), Some(*id));
             if i % 2 == 0 {
                 index.remove(&slab, *id);
@@ -106,7 +109,8 @@ mod tests {
     #[test]
     #[should_panic(expected = "two children with the name n0")]
     fn duplicate_names_panic() {
-        let (mut slab, mut index) = (Slab::default(), Index::new(3));
+        let mut slab = Slab::default();
+        let mut index = Index::new(3);
         insert(&mut slab, &mut index, ZnodeId(1), "n0");
         insert(&mut slab, &mut index, ZnodeId(2), "n0");
         insert(&mut slab, &mut index, ZnodeId(1), "n0");

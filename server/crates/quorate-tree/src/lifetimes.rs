@@ -85,7 +85,7 @@ impl Deadlines {
         // Times that are computed from the ages are imprecise, so a known time is kept.
         let known = known.filter(|lifetime| lifetime.since == since);
         let since_ms = known.map_or_else(|| self.ages.created_ms(since), |lifetime| lifetime.since_ms);
-        let lifetime_ms = lifetime_ms.filter(|_| znode.num_children() == 0);
+        let lifetime_ms = if znode.num_children() == 0 { lifetime_ms } else { None };
         let due_ms = lifetime_ms.map(|lifetime_ms| since_ms.saturating_add(lifetime_ms));
         self.by_znode.insert(id, Lifetime { queue, since, since_ms, due_ms });
         self.by_time.extend(due_ms.map(|due_ms| (queue, due_ms, id)));

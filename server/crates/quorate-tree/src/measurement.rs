@@ -77,7 +77,8 @@ impl Measurement {
     pub fn advance(&mut self, tree: &Tree, znodes_max: usize) -> Option<(SubtreeSize, Zxid)> {
         for _ in 0..znodes_max {
             let level = self.stack.last_mut().expect("the top stays");
-            let (parent, children) = (level.id, tree.in_view(Some(self.view), level.id).0.children());
+            let parent = level.id;
+            let children = tree.in_view(Some(self.view), level.id).0.children();
             match children.and_then(|children| children.next(&mut level.next)) {
                 Some(child) => self.enter(tree, parent, child),
                 None if self.stack.len() == 1 => return Some((self.result(tree), tree.view_zxid(self.view))),

@@ -102,7 +102,9 @@ mod tests {
 
     #[test]
     fn map_and_its_clones_behave_as_plain_maps_while_it_grows_and_shrinks() {
-        let (mut map, mut model, mut clones) = (PagedMap::default(), BTreeMap::new(), Vec::new());
+        let mut map = PagedMap::default();
+        let mut model = BTreeMap::new();
+        let mut clones = Vec::new();
         for step in 0..40_000_u64 {
             let key = xxh3_64(&step.to_le_bytes()) % 3_000;
             if (step / 10_000 % 2 == 0) == (step % 20 > 0) {

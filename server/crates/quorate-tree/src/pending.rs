@@ -215,7 +215,8 @@ impl Pending {
         zxid: Zxid,
         wall_ms: i64,
     ) -> Prepared {
-        let (caller, new_session) = (&Caller::server(), SessionId::NONE);
+        let caller = &Caller::server();
+        let new_session = SessionId::NONE;
         let request = PrepareRequest {
             op,
             caller,
@@ -242,7 +243,8 @@ impl Pending {
         kind: RequestKind,
         prepare: impl FnOnce(&mut Preparation<'_>) -> Result<(), Error>,
     ) -> Prepared {
-        let (caller, time_ms) = (Caller::server(), self.time_ms(tree, wall_ms));
+        let caller = Caller::server();
+        let time_ms = self.time_ms(tree, wall_ms);
         let mut preparation = Preparation {
             overlay: &mut self.overlay,
             tree,
@@ -302,7 +304,9 @@ impl Pending {
         self.request_ids.clear();
         self.in_flight.clear();
         self.last_time_ms = i64::MIN;
-        (self.restore_step, self.limits_change, self.tenant_cleanup) = (None, None, None);
+        self.restore_step = None;
+        self.limits_change = None;
+        self.tenant_cleanup = None;
         self.phase_change = None;
     }
 
@@ -368,8 +372,8 @@ impl Pending {
         let txn = Txn { time_ms, session: request.session, request: fingerprint, route: request.route, author, body };
         // ZooKeeper has applied its own limits to the txns that it has committed.
         let is_followed = matches!(txn.body, TxnBody::Takeover(_));
-        let (bytes, max) =
-            (txn.encoded_len(), if is_followed { HIGHEST_TXN_BYTES } else { self.policy.limits.txn_bytes });
+        let bytes = txn.encoded_len();
+        let max = if is_followed { HIGHEST_TXN_BYTES } else { self.policy.limits.txn_bytes };
         if bytes > max {
             self.overlay.roll_back();
             let detail = format!("the txn would have {bytes} bytes; the maximum is {max}");

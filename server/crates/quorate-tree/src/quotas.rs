@@ -126,13 +126,13 @@ impl Quotas {
 
     /// The quotas whose usage includes the znode at `path`, the nearest first.
     pub(crate) fn covering<'a>(&'a self, path: &'a str) -> impl Iterator<Item = (&'a Arc<str>, &'a Quota)> {
-        let first = Some(path).filter(|_| !self.is_empty());
+        let first = if self.is_empty() { None } else { Some(path) };
         core::iter::successors(first, |path| path::parent(path)).filter_map(|path| self.0.get_key_value(path))
     }
 
     /// Adds a change of the znode at `path` to the usage of all quotas that cover the znode.
     pub(crate) fn add_usage(&mut self, path: &str, change: Usage) {
-        let mut next = Some(path).filter(|_| !self.is_empty());
+        let mut next = if self.is_empty() { None } else { Some(path) };
         while let Some(path) = next {
             if let Some(quota) = self.0.get_mut(path) {
                 quota.usage = quota.usage + change;

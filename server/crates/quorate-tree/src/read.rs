@@ -185,7 +185,8 @@ impl Tree {
         }
         // A blank prefix matches all paths.
         let prefix = if prefix.trim_ascii().is_empty() { "" } else { prefix };
-        let (mut paths, mut bytes) = (Vec::new(), 0);
+        let mut paths = Vec::new();
+        let mut bytes = 0;
         for id in self.sessions.ephemerals(session) {
             let path = self.path_of(id);
             if path.starts_with(prefix) {

@@ -28,7 +28,8 @@ pub(crate) fn next_data_version(path: &str, version: i32) -> i32 {
 }
 
 pub(crate) fn config_acl() -> Acl {
-    let (scheme, id) = ("world".into(), "anyone".into());
+    let scheme = "world".into();
+    let id = "anyone".into();
     Acl::new(alloc::vec![AclEntry { perms: Perms::READ, scheme, id }])
 }
 

@@ -172,8 +172,10 @@ impl Tree {
     /// present zxid, and the later of the last timestamps of both states.
     fn replace_with(&mut self, decoder: SnapshotDecoder) {
         let mut tree = decoder.finish().expect("the backup was checked");
-        let (zxid, time_ms) = (self.applied, self.last_time_ms.max(tree.last_time_ms));
-        (tree.applied, tree.last_time_ms) = (zxid, time_ms);
+        let zxid = self.applied;
+        let time_ms = self.last_time_ms.max(tree.last_time_ms);
+        tree.applied = zxid;
+        tree.last_time_ms = time_ms;
         tree.timeline = self.timeline.map(|replaced| timeline::after_restore(replaced, zxid));
         tree.results.clear(&mut tree.digest);
         let context = Context { zxid, time_ms, index: 0 };

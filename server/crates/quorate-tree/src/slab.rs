@@ -162,7 +162,9 @@ mod tests {
     use quorate_types::{NodeKind, Zxid};
 
     fn znode(name: &str) -> Znode {
-        let (parent, acl, kind) = (ZnodeId::ROOT, AclId::OPEN, NodeKind::Persistent);
+        let parent = ZnodeId::ROOT;
+        let acl = AclId::OPEN;
+        let kind = NodeKind::Persistent;
         let new = NewZnode { parent, name, data: None, kind, acl, zxid: Zxid::ZERO, time_ms: 0, last_view: 0 };
         Znode::new(&new, &Default::default())
     }

@@ -202,7 +202,7 @@ impl TenantResults {
     /// The result to delete, if there are too many.
     fn surplus(&self) -> Option<Zxid> {
         let is_too_large = self.bytes > TENANT_BYTES_MAX && self.zxids.len() > 1;
-        self.zxids.first().copied().filter(|_| is_too_large || self.zxids.len() > TENANT_MAX)
+        if is_too_large || self.zxids.len() > TENANT_MAX { self.zxids.first().copied() } else { None }
     }
 }
 
@@ -275,7 +275,9 @@ impl StoredResults {
         let key = |client| ClientKey { session: SessionId::NONE, caller: tenant, client };
         let mut results = TenantResults::default();
         for (_, client) in self.clients.iter_from(key(0)).take_while(|(other, _)| **other <= key(u128::MAX)) {
-            client.results.iter().for_each(|result| results.add(result));
+            for result in &client.results {
+                results.add(result);
+            }
         }
         self.by_tenant.insert(tenant, results);
     }
@@ -324,7 +326,9 @@ impl StoredResults {
     pub(crate) fn close_session(&mut self, digest: &mut Digest, session: SessionId) {
         let key = ClientKey::of_session(session);
         let Some(client) = self.clients.remove(&key) else { return };
-        client.results.iter().for_each(|result| digest.subtract(result.digest_term(key)));
+        for result in &client.results {
+            digest.subtract(result.digest_term(key));
+        }
         digest.subtract(client.digest_term(key));
         self.count -= client.results.len();
         self.bytes -= client.bytes;
@@ -333,7 +337,9 @@ impl StoredResults {
     /// Removes all results from a digest.
     pub(crate) fn subtract_all(&self, digest: &mut Digest) {
         for (key, client) in self.clients.iter() {
-            client.results.iter().for_each(|result| digest.subtract(result.digest_term(*key)));
+            for result in &client.results {
+                digest.subtract(result.digest_term(*key));
+            }
             digest.subtract(client.digest_term(*key));
         }
     }

@@ -73,13 +73,15 @@ impl Tree {
                 assert!(!phase.decides() || takeover.relaying.is_empty(), "{phase:?} begins in {takeover:?}");
                 if (takeover.phase, *phase) == (Phase::Returning, Phase::Following) {
                     // The export may differ from this state, for example in the kinds of znodes.
-                    (takeover.followed, takeover.compared) = (None, None);
+                    takeover.followed = None;
+                    takeover.compared = None;
                 }
                 if !matches!(phase, Phase::Following | Phase::Ended) {
                     // ZooKeeper's state must not replace a state that this ensemble decides, nor a backup ZooKeeper's.
                     self.end_restore();
                 }
-                (takeover.phase, takeover.since) = (*phase, zxid);
+                takeover.phase = *phase;
+                takeover.since = zxid;
             }
             TakeoverStep::OpenRelays(server) => drop(takeover.relaying.insert(*server)),
             TakeoverStep::CloseRelays { server, closing: _ } => drop(takeover.relaying.remove(server)),
@@ -88,10 +90,13 @@ impl Tree {
             TakeoverStep::Follow(txn) => {
                 takeover.followed = self.follow(txn, changes).ok().map(|()| txn.zxid);
                 // Watches resume by the zxids of the log.
-                changes.iter_mut().for_each(|change| change.zxid = zxid);
+                for change in changes.iter_mut() {
+                    change.zxid = zxid;
+                }
                 if let Some((theirs, ours)) = txn.digest.zip(self.zookeeper_digest) {
                     let [in_utf8, in_ascii] = [ours.utf8, ours.ascii].map(|ours| theirs == ours.0 as u64);
-                    let (is_equal, needs_ascii) = (in_utf8 || in_ascii, in_ascii && !in_utf8);
+                    let is_equal = in_utf8 || in_ascii;
+                    let needs_ascii = in_ascii && !in_utf8;
                     takeover.compared = Some(Comparison { zxid: txn.zxid, is_equal, needs_ascii });
                 }
             }
@@ -161,7 +166,8 @@ impl Tree {
     /// Runs `create`, which may create the registry. The stat of its parent stays, because it is in ZooKeeper's digest.
     pub(crate) fn hide_from_zookeeper<T>(&mut self, create: impl FnOnce(&mut Tree) -> T) -> T {
         let parent = self.lookup(reserved::ZOOKEEPER).expect("every state has the reserved znodes");
-        let (creations, pzxid) = (self.slab[parent].creations(), self.slab[parent].pzxid());
+        let creations = self.slab[parent].creations();
+        let pzxid = self.slab[parent].pzxid();
         let created = create(self);
         self.update_stat(parent, reserved::ZOOKEEPER, |tree| {
             tree.slab[parent].set_creations_and_pzxid(creations, pzxid)
@@ -179,7 +185,9 @@ impl Tree {
         self.digest.subtract(self.takeover.as_ref().map_or(0, digest_term));
         self.digest.add(takeover.as_ref().map_or(0, digest_term));
         let is_copy = takeover.as_ref().is_some_and(|takeover| takeover.phase.follows() && takeover.followed.is_some());
-        self.zookeeper_digest.take_if(|_| !is_copy);
+        if !is_copy {
+            self.zookeeper_digest = None;
+        }
         self.takeover = takeover;
     }
 

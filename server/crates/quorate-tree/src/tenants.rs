@@ -217,7 +217,8 @@ impl Tree {
             return;
         };
         let revocations = before.map(|record| record.revocations).unwrap_or_default();
-        let (mzxid, mtime_ms) = (znode.mzxid, znode.mtime_ms);
+        let mzxid = znode.mzxid;
+        let mtime_ms = znode.mtime_ms;
         let record = TenantRecord { name: name.clone(), id, state, limits, mzxid, mtime_ms, revocations };
         tenants.by_root.insert(name.root().into(), record);
         if !self.tenant_usages.contains(name.root()) {

@@ -112,7 +112,8 @@ impl Tree {
         for path in reserved::PATHS {
             let acl = if path == reserved::CONFIG { config_acl } else { AclId::OPEN };
             let parent = path::parent(path).map(|parent| tree.lookup(parent).expect("`PATHS` has parents first"));
-            let (name, kind) = (path::name(path), NodeKind::Persistent);
+            let name = path::name(path);
+            let kind = NodeKind::Persistent;
             let parent = parent.unwrap_or(ZnodeId::ROOT);
             let new = NewZnode { parent, name, data: Some(b""), kind, acl, zxid: Zxid::ZERO, time_ms: 0, last_view: 0 };
             let mut znode = Znode::new(&new, &tree.values);
@@ -229,7 +230,8 @@ impl Tree {
 
     /// Inserts a znode that has its stat already. The caller sets the parent's number of creations and pzxid.
     pub(crate) fn insert_znode(&mut self, path: &str, znode: Znode) {
-        let (parent, parent_path) = (znode.parent, path::parent(path).unwrap_or("/"));
+        let parent = znode.parent;
+        let parent_path = path::parent(path).unwrap_or("/");
         let id = self.slab.insert(znode);
         self.index.insert(&self.slab, id);
         self.update_stat(parent, parent_path, |tree| tree.link(parent, id));
@@ -276,7 +278,8 @@ impl Tree {
     /// Saves the znode for open views before it changes.
     pub(crate) fn save_version(&mut self, id: ZnodeId) {
         let znode = &mut self.slab[id];
-        let (acls, acl) = (&self.acls, znode.acl);
+        let acls = &self.acls;
+        let acl = znode.acl;
         self.views.save_version(id, znode, || (acls.acl(acl).clone(), acls.share_of_memory(acl)));
     }
 
@@ -302,7 +305,8 @@ impl Tree {
     /// Adds both terms of the znode to the digest, or subtracts them.
     pub(crate) fn update_digest(&mut self, id: ZnodeId, path: &str, update: impl Fn(&mut Digest, u128)) {
         self.update_zookeeper_digest(id, path, &update);
-        let (znode, path) = (&self.slab[id], PathHash::of(path));
+        let znode = &self.slab[id];
+        let path = PathHash::of(path);
         update(&mut self.digest, digest::stat_term(path, znode, self.acls.content_hash(znode.acl)));
         update(&mut self.digest, digest::data_term(path, znode));
     }
@@ -403,7 +407,8 @@ impl Tree {
 
     /// The stats of a znode and of its descendants, parents first.
     pub fn subtree_stats(&self, path: &str) -> impl Iterator<Item = Stat> {
-        let (mut top, mut lists) = (self.lookup(path), Vec::new());
+        let mut top = self.lookup(path);
+        let mut lists = Vec::new();
         core::iter::from_fn(move || {
             let id = loop {
                 match top.take().or_else(|| lists.last_mut().and_then(Iterator::next)) {

@@ -92,7 +92,9 @@ impl Views {
     pub(crate) fn open(&mut self, zxid: Zxid) -> ViewId {
         assert!(self.last_view < u32::MAX, "view ids are exhausted");
         self.last_view += 1;
-        let (view, index, saved) = (self.last_view, GradualTable::default(), GradualSlab::default());
+        let view = self.last_view;
+        let index = GradualTable::default();
+        let saved = GradualSlab::default();
         self.layers.push(Layer { view, zxid, is_open: true, index, saved, bytes: 0 });
         ViewId(view)
     }
@@ -105,7 +107,9 @@ impl Views {
             return self.move_versions(at, MOVED_AT_CLOSE_MAX);
         }
         let closed = self.layers.iter().take_while(|layer| !layer.is_open).count();
-        self.layers.drain(..closed).for_each(|layer| self.garbage.add_unused(layer.saved));
+        for layer in self.layers.drain(..closed) {
+            self.garbage.add_unused(layer.saved);
+        }
     }
 
     /// Takes at most `max` versions from the closed layer at `at`. Those that the next older view needs move to that
@@ -188,7 +192,9 @@ impl Views {
     /// Takes all versions of a state that is no longer used, to free them a few at a time.
     pub(crate) fn add_unused(&mut self, unused: Views) {
         self.garbage.add_unused(unused.garbage);
-        unused.layers.into_iter().for_each(|layer| self.garbage.add_unused(layer.saved));
+        for layer in unused.layers {
+            self.garbage.add_unused(layer.saved);
+        }
     }
 
     fn position(&self, view: ViewId) -> usize {

@@ -76,7 +76,9 @@ impl Tree {
     pub fn open_view(&mut self) -> ViewId {
         if self.views.is_renumbering_due() {
             // Visits all znodes, but only once in two billion views.
-            self.slab.iter_mut().for_each(|znode| znode.last_view = 0);
+            for znode in self.slab.iter_mut() {
+                znode.last_view = 0;
+            }
             self.views.renumber();
         }
         self.views.open(self.applied)
@@ -113,7 +115,8 @@ impl Tree {
     /// Frees at most `max` old znode versions of closed views, and one chunk of the znodes of a replaced state.
     /// Returns whether anything is left to free. Applying a txn also frees some; without writes, only this call does.
     pub fn sweep(&mut self, max: usize) -> bool {
-        let (has_versions, has_replaced) = (self.views.sweep(max), self.replaced_znodes.free_chunk());
+        let has_versions = self.views.sweep(max);
+        let has_replaced = self.replaced_znodes.free_chunk();
         has_versions || has_replaced
     }
 
@@ -124,9 +127,10 @@ impl Tree {
     #[must_use]
     pub fn walk(&self, view: ViewId, root: &str) -> Option<Walk> {
         let mut id = ZnodeId::ROOT;
-        // Without its slash, `/` splits into one empty name, which has to be ignored.
-        for name in root.strip_prefix('/')?.split('/').filter(|_| root.len() > 1) {
-            id = self.child_in_view(view, id, name.as_bytes())?;
+        if root != "/" {
+            for name in root.strip_prefix('/')?.split('/') {
+                id = self.child_in_view(view, id, name.as_bytes())?;
+            }
         }
         Some(Walk::new(Some(view), root, id))
     }

@@ -145,7 +145,8 @@ impl Znode {
     pub(crate) fn set_creations_and_pzxid(&mut self, creations: u64, pzxid: Zxid) {
         if (creations, pzxid) != (self.creations(), self.pzxid()) {
             let rare = self.rare_mut();
-            (rare.creations, rare.pzxid) = (creations, pzxid);
+            rare.creations = creations;
+            rare.pzxid = pzxid;
         }
     }
 
@@ -328,7 +329,8 @@ mod tests {
 
     #[test]
     fn large_data_is_shared_and_outlives_its_last_version() {
-        let (values, large) = (SharedValues::default(), [7; SHARED_VALUE_BYTES]);
+        let values = SharedValues::default();
+        let large = [7; SHARED_VALUE_BYTES];
         let mut znode = Znode::new(&new_znode("key", Some(&large), NodeKind::Persistent), &values);
         let old_version = znode.clone();
         let read = znode.replace_data(Some(&large[1..]), &values).unwrap();

@@ -212,7 +212,8 @@ mod tests {
 
     #[test]
     fn frames_in_shared_memory_equal_separately_encoded_ones() {
-        let (mut memory, mut prev) = (BytesMut::new(), 0);
+        let mut memory = BytesMut::new();
+        let mut prev = 0;
         for counter in 0..200 {
             let payload = &[counter as u8; 2_200][..counter as usize * 11];
             let zxid = Zxid::new(Epoch(1), counter);

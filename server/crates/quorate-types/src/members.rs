@@ -93,7 +93,8 @@ impl Members {
         let mut servers = BTreeMap::new();
         for _ in 0..reader.u8()? {
             let server = codec::members::decode_server_id(reader.u8()?)?;
-            let (role, address) = (codec::members::decode_role(reader.u8()?)?, codec::members::read_address(reader)?);
+            let role = codec::members::decode_role(reader.u8()?)?;
+            let address = codec::members::read_address(reader)?;
             if servers.insert(server, Member { role, address }).is_some() {
                 return Err(DecodeError::Invalid("member list: duplicate server id"));
             }

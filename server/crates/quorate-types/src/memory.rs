@@ -166,7 +166,8 @@ mod tests {
 
     #[test]
     fn memory_of_a_listing_includes_the_name_after_which_it_begins() {
-        let (path, after) = (Path::root(), "x".repeat(1_000_000));
+        let path = Path::root();
+        let after = "x".repeat(1_000_000);
         let children = ReadOp::Children { path, after: after.clone(), limit: 0, with_stat: false, with_data: false };
         let tenants = TenantQuery::All { after, limit: 0 };
         for op in [LocalOp::Read { op: children, watch: false }, LocalOp::Tenants(tenants)] {

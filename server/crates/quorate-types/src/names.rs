@@ -71,7 +71,8 @@ impl Eq for Names {}
 
 impl<'a> FromIterator<&'a str> for Names {
     fn from_iter<I: IntoIterator<Item = &'a str>>(names: I) -> Names {
-        let (mut joined, mut count) = (String::new(), 0);
+        let mut joined = String::new();
+        let mut count = 0;
         for name in names {
             if count > 0 {
                 joined.push('/');

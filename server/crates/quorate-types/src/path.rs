@@ -189,7 +189,8 @@ fn validate(path: &str, bytes_max: usize) -> Result<(), PathError> {
     if bytes.last() == Some(&b'/') {
         return Err(PathError::TrailingSlash);
     }
-    let (mut begin, mut components) = (1, 1);
+    let mut begin = 1;
+    let mut components = 1;
     let mut at = 1;
     // Every request has a path, so this loop handles ASCII characters without decoding them.
     while let Some(byte) = bytes.get(at) {

@@ -122,7 +122,8 @@ impl Restore {
         Ok(match kind {
             BEGIN => Restore::Begin { backup: zxid },
             CHUNK => {
-                let (index, len) = (reader.u32()?, reader.u32()? as usize);
+                let index = reader.u32()?;
+                let len = reader.u32()? as usize;
                 if len > limits::RESTORE_CHUNK_BYTES_MAX {
                     return Err(DecodeError::Invalid("length of a chunk"));
                 }
@@ -193,7 +194,9 @@ impl TenantRestore {
                 out.put_u8(DELETE);
                 out.put_u64_le(id.0);
                 out.put_u32_le(paths.len() as u32);
-                paths.iter().for_each(|path| codec::put_text(out, path));
+                for path in paths {
+                    codec::put_text(out, path);
+                }
             }
             TenantRestore::Copy { id, znodes, is_last } => {
                 out.put_u8(COPY);
@@ -205,7 +208,8 @@ impl TenantRestore {
     }
 
     pub fn decode(reader: &mut Reader) -> Result<TenantRestore, DecodeError> {
-        let (kind, id) = (reader.u8()?, reader.zxid()?);
+        let kind = reader.u8()?;
+        let id = reader.zxid()?;
         Ok(match kind {
             DELETE => {
                 let count = reader.count(4)?;
@@ -261,7 +265,8 @@ pub(crate) mod tests {
             assert_eq!(out.len(), step.encoded_len());
             out
         };
-        let (id, digest) = (Zxid(0x0102_0304_0506_0708), 0x0f << 120 | 1);
+        let id = Zxid(0x0102_0304_0506_0708);
+        let digest = 0x0f << 120 | 1;
         let head = [8, 7, 6, 5, 4, 3, 2, 1];
         assert_eq!(encoded(&Restore::Begin { backup: id }), [&[BEGIN], &head[..]].concat());
         assert_eq!(encoded(&Restore::Abort { id }), [&[ABORT], &head[..]].concat());
@@ -284,7 +289,9 @@ pub(crate) mod tests {
         assert!(RestoreTarget::is_encoded_in(&target.encode()) && !RestoreTarget::is_encoded_in(&[1, 0]));
         let encode = |texts: &[&str]| {
             let mut out = alloc::vec![TARGET];
-            texts.iter().for_each(|text| codec::put_text(&mut out, text));
+            for text in texts {
+                codec::put_text(&mut out, text);
+            }
             Bytes::from(out)
         };
         assert_eq!(encode(&["shop", "/tenants/old"]), target.encode());

@@ -15,7 +15,7 @@ pub fn of_lease(lease: &str) -> Option<&str> {
 
 /// Returns the semaphore of a lock that is named like an inner one. That name is also common for ordinary locks.
 pub fn of_inner_lock(lock: &str) -> Option<&str> {
-    path::parent(lock).filter(|_| path::name(lock) == "locks")
+    if path::name(lock) == "locks" { path::parent(lock) } else { None }
 }
 
 /// Returns the semaphore of a lock that is named like kazoo's inner one.

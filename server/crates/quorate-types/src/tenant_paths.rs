@@ -117,7 +117,11 @@ impl TenantName {
         let mut reply = response.map_err(|error| self.leave_error(error))?;
         match &mut reply {
             Reply::Created { path, .. } => self.leave_path(path),
-            Reply::Ephemerals(paths) => paths.iter_mut().for_each(|path| self.leave_path(path)),
+            Reply::Ephemerals(paths) => {
+                for path in paths.iter_mut() {
+                    self.leave_path(path);
+                }
+            }
             Reply::History(page) => {
                 for change in &mut page.changes {
                     self.leave_path(&mut change.event.path);
@@ -125,16 +129,24 @@ impl TenantName {
             }
             Reply::Size(size) => {
                 for child in &mut size.biggest {
-                    child.mostly_in.iter_mut().chain([&mut child.path]).for_each(|path| self.leave_path(path));
+                    for path in child.mostly_in.iter_mut().chain([&mut child.path]) {
+                        self.leave_path(path);
+                    }
                 }
             }
-            Reply::Verdicts(verdicts) => verdicts.iter_mut().for_each(|verdict| match &mut verdict.outcome {
-                Ok(permit) => self.leave_path(&mut permit.path),
-                Err(error) => *error = self.leave_error(error.clone()),
-            }),
+            Reply::Verdicts(verdicts) => {
+                for verdict in verdicts.iter_mut() {
+                    match &mut verdict.outcome {
+                        Ok(permit) => self.leave_path(&mut permit.path),
+                        Err(error) => *error = self.leave_error(error.clone()),
+                    };
+                }
+            }
             Reply::SessionPage(page) => {
                 let paths = page.sessions.iter_mut().flat_map(|session| &mut session.ephemerals);
-                paths.for_each(|path| self.leave_path(path));
+                for path in paths {
+                    self.leave_path(path);
+                }
             }
             Reply::Multi(responses) | Reply::MultiRead(responses) => {
                 for response in responses {
@@ -222,7 +234,8 @@ mod tests {
     #[test]
     fn sequential_paths_in_a_tenant_leave_space_for_their_suffix() {
         let enter = |path: &str| {
-            let (path, mode) = (Path::new_sequential_prefix(path).unwrap(), CreateMode::PersistentSequential);
+            let path = Path::new_sequential_prefix(path).unwrap();
+            let mode = CreateMode::PersistentSequential;
             let create = WriteOp::Create { path, data: None, acl: vec![], mode, parents: false };
             let mut op = Op::from(create);
             shop().enter(&mut op).map(|()| op)

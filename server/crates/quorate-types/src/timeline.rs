@@ -60,7 +60,8 @@ mod tests {
         let holds = |claim: TimelineClaim, current, zxid| claim.holds(current, Zxid(zxid));
         assert!(holds(TimelineClaim::WithoutId, updated, 50) && !holds(TimelineClaim::WithoutId, updated, 51));
         assert!(!holds(TimelineClaim::WithoutId, founded, 1) && holds(TimelineClaim::WithoutId, None, 1));
-        let (seven, eight) = (TimelineClaim::Id(TimelineId(7)), TimelineClaim::Id(TimelineId(8)));
+        let seven = TimelineClaim::Id(TimelineId(7));
+        let eight = TimelineClaim::Id(TimelineId(8));
         assert!(holds(seven, updated, 1) && holds(seven, founded, 99));
         assert!(!holds(eight, updated, 1) && !holds(eight, None, 1));
         assert!(holds(TimelineClaim::AssumedCurrent, founded, 99));

@@ -333,7 +333,9 @@ impl TxnOp {
             TxnOp::SetData { path, data, stat, acl } => (ChangeKind::DataChanged, path, *stat, data.clone(), acl, acl),
             TxnOp::SetAcl { .. } | TxnOp::Check => return None,
         };
-        let (path, acl, parent_acl) = (path.clone(), acl.clone(), parent_acl.clone());
+        let path = path.clone();
+        let acl = acl.clone();
+        let parent_acl = parent_acl.clone();
         Some(Change {
             kind,
             zxid,
@@ -476,7 +478,9 @@ impl TxnBody {
                 out.put_u8(OPS);
                 out.put_u8(*kind as u8);
                 out.put_u32_le(ops.len() as u32);
-                ops.iter().for_each(|op| op.encode(out));
+                for op in ops {
+                    op.encode(out);
+                }
             }
             TxnBody::OpenSession { id, timeout_ms, secret, tenant } => {
                 out.put_u8(if tenant.is_some() { OPEN_SESSION_OF_TENANT } else { OPEN_SESSION });
@@ -544,7 +548,8 @@ impl TxnBody {
                 Ok(TxnBody::Ops { kind, ops })
             }
             kind @ (OPEN_SESSION | OPEN_SESSION_OF_TENANT) => {
-                let (id, timeout_ms) = (SessionId(reader.u64()?), reader.u32()?);
+                let id = SessionId(reader.u64()?);
+                let timeout_ms = reader.u32()?;
                 let secret = SessionSecret(reader.array()?);
                 let tenant = if kind == OPEN_SESSION { TenantId::NONE } else { read_tenant(reader)? };
                 Ok(TxnBody::OpenSession { id, timeout_ms, secret, tenant })

@@ -32,7 +32,8 @@ impl AheadOfDisk {
     pub(crate) fn shorten(&mut self, durable: Zxid, delivered: Zxid) {
         if durable >= self.older_end {
             let newer_bytes = core::mem::take(&mut self.newer_bytes);
-            (self.older_end, self.older_bytes) = (delivered, newer_bytes);
+            self.older_end = delivered;
+            self.older_bytes = newer_bytes;
         }
         if durable >= delivered {
             self.older_bytes = 0;
@@ -49,7 +50,8 @@ mod tests {
     #[test]
     fn size_stays_below_its_maximum_and_advances_with_the_disk() {
         let zxid = |counter| Zxid::new(Epoch(1), counter);
-        let (mut ahead, mut delivered) = (AheadOfDisk::new(100), 0);
+        let mut ahead = AheadOfDisk::new(100);
+        let mut delivered = 0;
         for durable in 0..50 {
             delivered = delivered.max(durable);
             ahead.shorten(zxid(durable), zxid(delivered));

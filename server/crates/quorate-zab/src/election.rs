@@ -147,7 +147,10 @@ impl Election {
     fn record_vote(&mut self, from: ServerId, notification: &Notification, local: &mut Local) {
         // Votes of outsiders, which no known configuration names, are ignored. If this server's log does not name a
         // member as a voter, the member's vote is recorded, but `quorum_agrees` does not count it.
-        let Some(vote) = notification.vote.filter(|_| local.may_vote() && !local.is_outsider(from)) else { return };
+        let Some(vote) = notification.vote else { return };
+        if !local.may_vote() || local.is_outsider(from) {
+            return;
+        }
         // The sender first has to reach this server's round: an older release counts no followers from another one.
         if notification.round >= local.round {
             local.round = notification.round;
@@ -165,7 +168,10 @@ impl Election {
         let Some(leader) = notification.vote.map(|vote| vote.leader) else { return };
         self.leader_reports.insert(from, LeaderReport { leader, epoch, members: members.clone() });
         let vote = if leader == local.me() { Some(local.own_vote()) } else { self.candidates.get(&leader).copied() };
-        if let Some(vote) = vote.filter(|_| epoch.is_none() && notification.may_vote != Some(false)) {
+        if let Some(vote) = vote
+            && epoch.is_none()
+            && notification.may_vote != Some(false)
+        {
             self.votes.insert(from, vote);
         }
     }
@@ -238,7 +244,8 @@ impl Election {
             return false;
         }
         local.round += u64::from(best < self.vote);
-        (self.vote, self.decide_at_ms) = (best, None);
+        self.vote = best;
+        self.decide_at_ms = None;
         self.votes.remove(&local.me());
         self.votes.extend(best.map(|vote| (local.me(), vote)));
         true

@@ -227,8 +227,8 @@ impl Leader {
                 if Some(epoch) == learner.requested_epoch {
                     learner.latency_ms = self.lag_tracker.round_trip_ms(seq, local.now_ms).or(learner.latency_ms);
                     learner.record_pong(seq, progress, local.now_ms);
-                    let (is_unasked, proves_delivery) =
-                        (seq == Message::UNASKED, learner.plan_ping.is_some_and(|ping| seq > ping));
+                    let is_unasked = seq == Message::UNASKED;
+                    let proves_delivery = learner.plan_ping.is_some_and(|ping| seq > ping);
                     self.record_heartbeat(connection, is_unasked, is_unasked || proves_delivery, local);
                     self.confirm_reads(local, out);
                 }

@@ -160,7 +160,10 @@ impl Links {
 
     /// Discards all notifications, which are out of date.
     pub(crate) fn clear_notifications(&mut self) {
-        self.peers.values_mut().for_each(|peer| (peer.notification, peer.asked_ms) = (None, None));
+        for peer in self.peers.values_mut() {
+            peer.notification = None;
+            peer.asked_ms = None;
+        }
     }
 
     /// The servers whose links are up, and those that look for a leader: they may have links only of their own.

@@ -208,7 +208,8 @@ impl Local {
     }
 
     fn log(&mut self, frame: Frame, out: &mut Vec<Output>) {
-        let (zxid, promised) = (frame.zxid(), self.promise.epoch);
+        let zxid = frame.zxid();
+        let promised = self.promise.epoch;
         assert!(zxid.epoch() <= promised, "PromiseTruth: logs {zxid:?}, but has promised only {promised:?}");
         let changes_configs = frame.kind() != FrameKind::Txn;
         let token = self.submit(DiskOp::Append(zxid));
@@ -318,7 +319,8 @@ impl Local {
 
     pub(crate) fn assert_invariant(&self) {
         let Local { commit, durable, .. } = *self;
-        let (delivered, last) = (self.history.delivered(), self.history.last());
+        let delivered = self.history.delivered();
+        let last = self.history.last();
         assert!(delivered <= commit.min(last), "AppliedBound: {delivered:?} is beyond {commit:?} or {last:?}");
         assert!(durable <= last, "AckTruth: {durable:?} is durable, but the log ends at {last:?}");
     }
@@ -439,7 +441,9 @@ impl Local {
         let members = self.members_to_report(to);
         let LeaderView { role, vote, epoch } = *view;
         let is_blank = role == Role::Looking && self.is_blank();
-        let (round, may_vote, unreachable) = (self.round, Some(self.may_vote()), self.unreachable());
+        let round = self.round;
+        let may_vote = Some(self.may_vote());
+        let unreachable = self.unreachable();
         let provenance = Box::new(self.provenance.clone());
         Notification {
             role,

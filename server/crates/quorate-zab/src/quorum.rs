@@ -83,7 +83,8 @@ impl Configs {
     /// Whether the servers for which `belongs` holds include a majority of the voters of every active configuration.
     pub fn is_quorum(&self, belongs: impl Fn(ServerId) -> bool) -> bool {
         let has_majority = |members: &Members| {
-            let (mut voters, mut present) = (0, 0);
+            let mut voters = 0;
+            let mut present = 0;
             for server in members.voters() {
                 voters += 1;
                 present += usize::from(belongs(server));
@@ -150,7 +151,9 @@ impl Configs {
     #[must_use]
     pub fn encode(&self) -> Bytes {
         let mut bytes = vec![self.active.len() as u8];
-        self.active.iter().for_each(|members| members.encode(&mut bytes));
+        for members in &self.active {
+            members.encode(&mut bytes);
+        }
         self.lineage.encode(&mut bytes);
         Bytes::from(bytes)
     }

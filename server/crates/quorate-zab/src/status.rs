@@ -173,7 +173,7 @@ impl Zab {
     /// ensemble once a quorum of them is up to date.
     #[must_use]
     pub fn expansion(&self) -> Option<&Members> {
-        self.local.expansion().filter(|_| matches!(self.state, State::Leading(_)))
+        if matches!(self.state, State::Leading(_)) { self.local.expansion() } else { None }
     }
 
     /// The servers to keep a link with, and their addresses.

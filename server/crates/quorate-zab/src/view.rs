@@ -27,7 +27,7 @@ impl Zab {
         let pending = configs.pending().map(|members| members.version);
         Ensemble {
             reported_by: self.local.me(),
-            leader: self.leader().filter(|_| self.local.has_leader).unwrap_or_default(),
+            leader: if self.local.has_leader { self.leader().unwrap_or_default() } else { ServerId::default() },
             epoch: history.last().epoch(),
             version: configs.present().map_or(Zxid::ZERO, |members| members.version),
             pending,
@@ -144,7 +144,7 @@ impl Local {
         // A configuration that a peer has reported may be obsolete. It is used only if the log has no configuration.
         let configured = self.configs.servers();
         let known = if configured.is_empty() { self.known_servers() } else { configured };
-        let notification = self.links.notification(server).filter(|_| self.links.is_up(server));
+        let notification = if self.links.is_up(server) { self.links.notification(server) } else { None };
         let reported_role = notification.map(|notification| notification.role);
         let member = known.get(&server);
         let votes = member.is_some_and(|member| member.role == MemberRole::Participant);

@@ -165,7 +165,9 @@ impl Zab {
         }
         let was_frozen = self.local.advance_clock(now_ms);
         if was_frozen {
-            self.local.links.listeners().for_each(|server| self.send_roll_call(server, out));
+            for server in self.local.links.listeners() {
+                self.send_roll_call(server, out);
+            }
         }
         let transition = self.handle(input, out);
         self.apply_transition(transition, out);
@@ -318,12 +320,12 @@ impl Zab {
         };
         // Tells the others which links are down. The peer has missed what was sent while its link was down.
         let asks = is_up && matches!(self.state, State::Leading(_));
-        self.local
-            .links
-            .listeners()
-            .filter(|server| !asks || *server != peer)
-            .for_each(|server| self.answer(server, out));
-        if let Some(view) = self.leader_view().filter(|_| asks) {
+        for server in self.local.links.listeners().filter(|server| !asks || *server != peer) {
+            self.answer(server, out);
+        }
+        if let Some(view) = self.leader_view()
+            && asks
+        {
             // The peer may also lead, which its answer reports.
             self.local.notify(peer, &view, out);
         }
@@ -337,7 +339,9 @@ impl Zab {
         }
         self.local.unknown_peers.insert(peer);
         if core::mem::take(&mut self.local.may_bootstrap) {
-            self.local.links.listeners().for_each(|server| self.send_roll_call(server, out));
+            for server in self.local.links.listeners() {
+                self.send_roll_call(server, out);
+            }
         }
     }
 
@@ -555,7 +559,9 @@ impl Zab {
                 // The notification of the new role may replace a question that the link has not sent yet.
                 let reached: Vec<ServerId> =
                     self.local.links.listeners().filter(|peer| self.local.reaches(*peer)).collect();
-                reached.into_iter().for_each(|peer| self.local.links.clear_asked(peer));
+                for peer in reached {
+                    self.local.links.clear_asked(peer);
+                }
             }
             State::Halted => {}
         }
@@ -595,7 +601,9 @@ impl Zab {
 
     /// Reports this server's leader to all others. They may look for a leader, or hope to lead this server.
     fn announce(&self, out: &mut Vec<Output>) {
-        self.local.links.listeners().for_each(|server| self.answer(server, out));
+        for server in self.local.links.listeners() {
+            self.answer(server, out);
+        }
     }
 
     /// Sends this server's challenge, or its echo of the other one's. An election that has yet to begin sends both with

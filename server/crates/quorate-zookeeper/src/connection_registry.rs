@@ -109,7 +109,9 @@ impl ConnectionRegistry {
     pub(super) fn stats(&self) -> ConnectionStats {
         let state = self.state.lock();
         let mut stats = state.past_stats;
-        state.records.values().for_each(|record| stats.add(&record.state.lock().stats));
+        for record in state.records.values() {
+            stats.add(&record.state.lock().stats);
+        }
         stats
     }
 
@@ -125,14 +127,17 @@ impl ConnectionRegistry {
     pub(super) fn reset_records(&self) {
         let mut state = self.state.lock();
         let State { records, past_stats, .. } = &mut *state;
-        records.values().for_each(|record| past_stats.add(&std::mem::take(&mut record.state.lock().stats)));
+        for record in records.values() {
+            past_stats.add(&std::mem::take(&mut record.state.lock().stats));
+        }
     }
 
     /// Resets all statistics.
     pub(super) fn reset(&self) {
         self.reset_records();
         let mut state = self.state.lock();
-        (state.past_stats, state.counts) = Default::default();
+        state.past_stats = ConnectionStats::default();
+        state.counts = ConnectionCounts::default();
         *self.latencies.lock() = Latencies::default();
     }
 }
@@ -166,7 +171,8 @@ impl Registration {
         stats.record_reply(last);
         self.add_stats(&stats);
         let mut state = self.record.state.lock();
-        (state.session, state.timeout_ms) = (session, timeout_ms);
+        state.session = session;
+        state.timeout_ms = timeout_ms;
     }
 
     /// Adds statistics of a connection whose requests all have a reply.

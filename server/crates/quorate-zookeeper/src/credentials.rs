@@ -118,8 +118,10 @@ impl Credentials {
     /// Verifies a token, and checks its tenant. A client that reconnects sends all its earlier tokens, and after an
     /// error it does not reconnect. So a client that sends too many new tokens has to wait, but gets no error.
     pub(super) fn verify(&self, api: &ApiState, token: &str) -> Verification {
-        let (authenticator, handles) = (api.authenticator.clone(), Arc::clone(&api.handles));
-        let (budget, token) = (Arc::clone(&self.budget), token.to_owned());
+        let authenticator = api.authenticator.clone();
+        let handles = Arc::clone(&api.handles);
+        let budget = Arc::clone(&self.budget);
+        let token = token.to_owned();
         Box::pin(async move {
             let verified = loop {
                 match authenticator.verify_within(KEY_WAIT_MAX, &token, &budget).await {
@@ -147,7 +149,8 @@ impl Credentials {
 
     /// Checks the tenant of a user of SASL, who has these identities.
     pub(super) fn verify_user(&self, api: &ApiState, identities: Vec<Identity>, reply: LocalReply) -> Verification {
-        let (authenticator, handles) = (api.authenticator.clone(), Arc::clone(&api.handles));
+        let authenticator = api.authenticator.clone();
+        let handles = Arc::clone(&api.handles);
         Box::pin(async move {
             let Rights { tenants, .. } = authenticator.rights_without_token(&identities);
             admission::check_latest(&handles.inbox, &handles.published, single_tenant(&tenants)?, None).await?;

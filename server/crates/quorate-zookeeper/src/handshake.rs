@@ -134,7 +134,8 @@ impl Handshake {
         let mut unsent = BytesMut::new();
         frame::put(&mut unsent, |out| response.encode(out));
         if !is_expired {
-            let (at_ms, bytes) = (self.api.handles.published.now_ms(), (unsent.len() - frame::LENGTH_BYTES) as u64);
+            let at_ms = self.api.handles.published.now_ms();
+            let bytes = (unsent.len() - frame::LENGTH_BYTES) as u64;
             let latency_ms = at_ms.saturating_sub(received_ms);
             let last = LastReply { opcode: None, xid: 0, zxid, at_ms, latency_ms, bytes };
             self.registration.set_session(SessionId(response.session_id), response.timeout_ms as u32, last);

@@ -107,7 +107,8 @@ mod tests {
 
     #[test]
     fn identities_are_limited() {
-        let (mut caller, config) = (Caller::default(), Config::default());
+        let mut caller = Caller::default();
+        let config = Config::default();
         let mut add = |number: usize| {
             let credentials = format!("user{number}:secret");
             authenticate(&mut caller, "digest".into(), Some(credentials.as_bytes()), &config).is_ok()

@@ -39,7 +39,8 @@ impl Output {
 
     /// Appends the message that `encode` writes, after its length. Returns the size of both.
     pub(super) fn put_frame(&mut self, encode: impl FnOnce(&mut Output)) -> usize {
-        let (begin, first_gap) = (self.encoded.len(), self.gaps.len());
+        let begin = self.encoded.len();
+        let first_gap = self.gaps.len();
         self.encoded.put_i32(0);
         encode(self);
         let gap_bytes: usize = self.gaps[first_gap..].iter().map(|(_, part)| part.len()).sum();
@@ -61,7 +62,11 @@ impl Output {
     pub(super) fn put_names(&mut self, names: Names) {
         self.encoded.put_count(Some(names.len()));
         if names.bytes() <= CHUNK_BYTES {
-            return names.iter().for_each(|name| self.encoded.put_text(name.into()));
+            return {
+                for name in names.iter() {
+                    self.encoded.put_text(name.into());
+                }
+            };
         }
         let separators = names.len() - 1;
         let left_bytes = names.bytes() - separators + names.len() * LENGTH_BYTES;
@@ -99,7 +104,8 @@ impl NamePieces {
                 }
                 *offset += 1;
             }
-            (*index, *offset) = (*index + 1, 0);
+            *index += 1;
+            *offset = 0;
         }
         self.left_bytes -= chunk.len();
         chunk.freeze()

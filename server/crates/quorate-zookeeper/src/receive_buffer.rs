@@ -110,7 +110,8 @@ impl ReceiveBuffer {
         scratch: &mut [u8],
         cx: &mut Context<'_>,
     ) -> Poll<io::Result<()>> {
-        let (before, mut next) = (self.bytes.len(), 0);
+        let before = self.bytes.len();
+        let mut next = 0;
         self.has_room = false;
         while self.bytes.len() < READ_BYTES {
             while let Some(bytes @ ..=UNMETERED_BYTES) = self.size_at(next) {
@@ -162,7 +163,8 @@ impl ReceiveBuffer {
     /// # Errors
     /// [`BadLength`] if the next message is malformed, or too long.
     pub(super) fn take_complete(&mut self, tag: Tag) -> Result<Option<Bytes>, BadLength> {
-        let (mut end, mut count) = (0, 0);
+        let mut end = 0;
+        let mut count = 0;
         while count < BATCH_MAX
             && let Some(bytes) = self.size_at(end).filter(|bytes| end + bytes <= self.bytes.len())
         {

@@ -409,7 +409,8 @@ mod tests {
     #[test]
     fn distinguishes_ids_that_stand_for_the_same_id_of_quorate() {
         for (member, other) in [(0, 254), (254, 0), (284, 29), (29, 284)] {
-            let (member, other) = (ZooKeeperId(member), ZooKeeperId(other));
+            let member = ZooKeeperId(member);
+            let other = ZooKeeperId(other);
             let ids = || BTreeMap::from([(member.server(), member)]);
             let remove = |id: ZooKeeperId| arguments("", &id.to_string(), "").unwrap().to_change(ids());
             let removed = MembersChange::Incremental { add: BTreeMap::new(), remove: [member.server()].into() };

@@ -176,7 +176,8 @@ impl Reports<'_> {
     }
 
     pub(super) async fn monitor(&self) -> Result<Monitor, Error> {
-        let (watches, ensemble) = (self.watch_counts().await?, self.ensemble().await?);
+        let watches = self.watch_counts().await?;
+        let ensemble = self.ensemble().await?;
         Ok(Monitor::of(self, &watches, ensemble.as_ref()))
     }
 
@@ -230,7 +231,8 @@ impl Reports<'_> {
 /// Sends a request to the replica. The reply may have outdated state, so that operators can inspect a server without a
 /// quorum. As in ZooKeeper, the reports check no ACL, not even that of `/zookeeper/config`.
 async fn query(api: &ApiState, op: impl Into<Op>) -> quorate_types::Response {
-    let (consistency, deadline_ms) = (Consistency::Local, api.handles.inbox.deadline_ms(TIMEOUT));
+    let consistency = Consistency::Local;
+    let deadline_ms = api.handles.inbox.deadline_ms(TIMEOUT);
     let request = Request { consistency, deadline_ms, ..Request::new(op, Arc::new(Caller::server())) };
     api.handles.inbox.call(request).await.response
 }

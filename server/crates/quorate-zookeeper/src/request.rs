@@ -101,7 +101,8 @@ pub(super) fn to_op(request: Request<'_>, received: &Bytes, rules: Rules) -> Res
             (op.into(), format)
         }
         Request::SetAcl { path, acl, version } => {
-            let (path, acl) = (write_path(path)?, acl_entries(acl.as_deref(), rules)?);
+            let path = write_path(path)?;
+            let acl = acl_entries(acl.as_deref(), rules)?;
             (WriteOp::SetAcl { path, acl, precondition: precondition(version) }.into(), ReplyFormat::Full)
         }
         Request::Multi(requests) => to_multi(requests, received, rules)?,
@@ -223,7 +224,8 @@ fn to_write_op(request: Request<'_>, received: &Bytes, rules: Rules) -> Result<(
             (WriteOp::Delete { path: delete_path(path)?, precondition: precondition(version) }, ReplyFormat::Empty)
         }
         Request::SetData { path, data, version } => {
-            let (path, data) = (write_path(path)?, data_within_limit(data, received)?);
+            let path = write_path(path)?;
+            let data = data_within_limit(data, received)?;
             (WriteOp::SetData { path, data, precondition: precondition(version), create: None }, ReplyFormat::Full)
         }
         Request::Check { path, version } => {
@@ -261,7 +263,8 @@ fn to_multi(requests: Vec<Request<'_>>, received: &Bytes, rules: Rules) -> Resul
         return Err(LocalReply::error(error::MARSHALLING));
     }
     let count = requests.len();
-    let (mut ops, mut formats) = (Vec::with_capacity(count), Vec::with_capacity(count));
+    let mut ops = Vec::with_capacity(count);
+    let mut formats = Vec::with_capacity(count);
     for (index, request) in requests.into_iter().enumerate() {
         let converted = to_write_op(request, received, rules);
         let (op, format) = converted.map_err(|reply| failed_multi(count, index, reply.error))?;

@@ -96,7 +96,9 @@ impl SendBuffer {
     pub(super) fn keep(&mut self, encoded: &[u8], gaps: impl IntoIterator<Item = (usize, Part)>) {
         assert!(self.is_empty(), "earlier output is written first");
         let encoded = Bytes::copy_from_slice(encoded);
-        let (mut parts, mut begin, mut copied_bytes) = (VecDeque::new(), 0, 0);
+        let mut parts = VecDeque::new();
+        let mut begin = 0;
+        let mut copied_bytes = 0;
         for (offset, part) in gaps {
             if self.is_encrypted || matches!(part, Part::Names(_)) {
                 copied_bytes = part.len().max(copied_bytes);
@@ -142,7 +144,8 @@ impl Unsent {
                 }
                 self.parts.push_front(Part::Bytes(chunk));
             }
-            let (mut slices, mut count) = ([IoSlice::new(&[]); WRITE_PARTS_MAX], 0);
+            let mut slices = [IoSlice::new(&[]); WRITE_PARTS_MAX];
+            let mut count = 0;
             while count < WRITE_PARTS_MAX
                 && let Some(Part::Bytes(bytes)) = self.parts.get(count)
             {

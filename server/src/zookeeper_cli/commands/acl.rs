@@ -61,7 +61,8 @@ pub(super) async fn get_acl(words: &[String], client: &Client, out: &mut Output)
 pub(super) async fn set_acl(words: &[String], client: &Client, out: &mut Output) -> Result<(), Failure> {
     let arguments = Arguments::parse(words, &["s", "R"], &["v"])?;
     let (Some(path), Some(text)) = (arguments.operand(0), arguments.operand(1)) else { return Err(usage("setAcl")) };
-    let (acl, version) = (parse(text, out)?, arguments.number::<i32>("v")?.unwrap_or(-1));
+    let acl = parse(text, out)?;
+    let version = arguments.number::<i32>("v")?.unwrap_or(-1);
     if arguments.has("R") {
         return set_recursively(path, &acl, version, client, out).await;
     }
@@ -91,7 +92,8 @@ async fn set_recursively(
     }
     let spans_servers = client.resolve(top)? == "/";
     let is_of_servers = |path: &str| path == "/zookeeper/config" || spans_servers && is_at_or_below(path, "/zookeeper");
-    let (mut pending, mut refusal) = (vec![(top.to_owned(), version, false)], None);
+    let mut pending = vec![(top.to_owned(), version, false)];
+    let mut refusal = None;
     while let Some((path, mut expected, is_listed)) = pending.pop() {
         let step = async {
             if is_listed {
@@ -106,7 +108,8 @@ async fn set_recursively(
                     }
                 }
                 listed => {
-                    let (names, replaces) = (listed?.0, true);
+                    let names = listed?.0;
+                    let replaces = true;
                     if !names.is_empty()
                         && let Some(interim) =
                             interim_acl(&to_client(&client.acl(&path).await?.0), &to_client(acl), &own, replaces)
@@ -158,7 +161,11 @@ fn to_client(acl: &[AclEntry]) -> quorate_client::Acl {
 pub(super) async fn add_auth(words: &[String], client: &Client) -> Result<(), Failure> {
     let arguments = Arguments::parse(words, &[], &[])?;
     let scheme = arguments.operand(0).ok_or_else(|| usage("addauth"))?;
-    arguments.operand(1).into_iter().filter(|_| scheme == "digest").for_each(note_password);
+    if scheme == "digest"
+        && let Some(credentials) = arguments.operand(1)
+    {
+        note_password(credentials);
+    }
     client.authenticate(scheme, arguments.operand(1)).await
 }
 

@@ -23,7 +23,8 @@ pub(super) async fn config(words: &[String], client: &Client, out: &mut Output) 
 
 /// Returns the version of a configuration and the servers' addresses for clients: `100000000 a:2181,b:2181`.
 fn client_addresses(config: &str) -> String {
-    let (mut version, mut addresses) = ("", Vec::new());
+    let mut version = "";
+    let mut addresses = Vec::new();
     for (key, value) in config.lines().filter_map(|line| line.split_once('=')) {
         if key.trim() == "version" {
             version = value.trim();

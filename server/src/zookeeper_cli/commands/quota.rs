@@ -86,7 +86,8 @@ impl Quota {
             return Ok(());
         }
         let acl = Acl::OPEN.entries();
-        let (opcode, flags) = (OpCode::Create, 0);
+        let opcode = OpCode::Create;
+        let flags = 0;
         let data = data.map(str::as_bytes);
         let znode = NewZnode { path, data, acl, opcode, flags, is_sequential: false, ttl_ms: 0 };
         self.client.create(&znode).await.map(|_| ())

@@ -139,7 +139,8 @@ pub(super) async fn delete_all(words: &[String], client: &Client) -> Result<(), 
     let batch_size = arguments.number::<usize>("b")?.filter(|size| *size > 0).unwrap_or(DEFAULT_BATCH_SIZE);
     // Fails if the znode does not exist.
     client.data(top, UNWATCHED).await?;
-    let (mut subtree, mut paths) = (Subtree::new(top), vec![top.to_owned()]);
+    let mut subtree = Subtree::new(top);
+    let mut paths = vec![top.to_owned()];
     while let Some(children) = subtree.next_children(client, UNWATCHED).await? {
         paths.extend(children);
     }

@@ -22,7 +22,8 @@ async fn lock_takes_three_lines() {
     let [lock] = scripts("Take a lock");
     assert_eq!(lock.lines().count(), 3);
     let server = Server::start();
-    let (rest, shell) = (server.rest(), Shell::new(server.address("http")));
+    let rest = server.rest();
+    let shell = Shell::new(server.address("http"));
     shell.define("my-report", "echo $2 >>tokens; until [ -e go ]; do sleep 0.05; done; echo $2 >>tokens");
     let contenders = [(); 3].map(|()| shell.start(lock, &[]));
     let state = queue_becomes(&rest, "/locks/report", 1, 2).await;
@@ -44,10 +45,12 @@ async fn lock_takes_three_lines() {
 
 #[tokio::test]
 async fn leaders_are_elected_and_observed_in_one_line() {
-    let ([elect], [observe, ask]) = (scripts("Elect a leader"), scripts("Observe the leader"));
+    let [elect] = scripts("Elect a leader");
+    let [observe, ask] = scripts("Observe the leader");
     assert_eq!([observe, ask].map(|script| script.lines().count()), [1, 1]);
     let mut server = Server::start();
-    let (rest, shell) = (server.rest(), Shell::new(server.address("http")));
+    let rest = server.rest();
+    let shell = Shell::new(server.address("http"));
     shell.define("my-scheduler", "echo $$ >$ADDRESS; exec sleep 600");
     let observer = shell.start(observe, &[]);
     let observed = async |leader: Value| {
@@ -87,7 +90,8 @@ async fn leaders_are_elected_and_observed_in_one_line() {
 async fn service_is_registered_while_it_is_healthy() {
     let [register, discover] = scripts("Register and discover");
     let server = Server::start();
-    let (rest, shell) = (server.rest(), Shell::new(server.address("http")));
+    let rest = server.rest();
+    let shell = Shell::new(server.address("http"));
     shell.define("my-health-check", "[ $ADDRESS = a:1 ] || [ ! -e sick ]");
     let _instances = ["a:1", "b:2"].map(|address| shell.start(register, &[("ADDRESS", address)]));
     let mut creations = Vec::new();
@@ -104,7 +108,8 @@ async fn service_is_registered_while_it_is_healthy() {
 async fn registration_survives_a_loss_of_the_quorum() {
     let [register, _] = scripts("Register and discover");
     let ensemble = Ensemble::start_with(EnsembleOptions { is_impatient: true, ..EnsembleOptions::default() });
-    let (rest, shell) = (ensemble.server(1).rest(), Shell::new(ensemble.server(1).address("http")));
+    let rest = ensemble.server(1).rest();
+    let shell = Shell::new(ensemble.server(1).address("http"));
     shell.define("my-health-check", "echo >>rounds-$ADDRESS");
     let addresses = ["a:1", "b:2", "c:3"];
     let _instances = addresses.map(|address| shell.start(register, &[("ADDRESS", address)]));
@@ -167,7 +172,8 @@ async fn upstream_keeps_its_mode_and_owner_and_has_only_addresses() {
     let page = include_str!("../../../../docs/using/sidecar.md");
     let script = page.split_once("```sh\n").unwrap().1.split_once("```").unwrap().0;
     let server = Server::start();
-    let (rest, shell) = (server.rest(), Shell::new(server.address("http")));
+    let rest = server.rest();
+    let shell = Shell::new(server.address("http"));
     shell.define(
         "quorate",
         &format!(r#"exec '{}' --server {} "$@""#, server_binary().display(), server.address("grpc")),
@@ -207,7 +213,8 @@ async fn environment_has_the_exact_values_of_a_subtree() {
 async fn jobs_get_the_exact_bytes_of_their_tasks() {
     let [add, work] = scripts("Work through a queue");
     let server = Server::start();
-    let (rest, shell) = (server.rest(), Shell::new(server.address("http")));
+    let rest = server.rest();
+    let shell = Shell::new(server.address("http"));
     shell.define("my-job", "cat > done-$(ls | grep -c ^done-)");
     for task in AWKWARD_VALUES {
         std::fs::write(shell.dir.path().join("task"), task).unwrap();
@@ -224,7 +231,8 @@ async fn jobs_get_the_exact_bytes_of_their_tasks() {
 async fn jobs_run_again_only_after_a_failure_or_a_lost_claim() {
     let [add, work] = scripts("Work through a queue");
     let server = Server::start();
-    let (rest, shell) = (server.rest(), Shell::new(server.address("http")));
+    let rest = server.rest();
+    let shell = Shell::new(server.address("http"));
     let job = r#"set -- "$(cat)"
         echo "$1" >>started
         mkdir "$1" 2>/dev/null || exit 0

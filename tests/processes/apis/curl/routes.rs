@@ -17,7 +17,8 @@ async fn hold_works_through_any_gateway_until_it_is_lost() {
     let server = Server::start();
     let origin = "https://app.example";
     let gateway = Gateway::start(&[server.address("grpc")], &["--cors-origins", origin, "--log", "debug"]);
-    let (rest, other) = (server.rest(), gateway.rest());
+    let rest = server.rest();
+    let other = gateway.rest();
     let held = expect(&rest, "POST /v1/locks/a/b?data=x%20y&timeout_ms=200000", &[], 201).await;
     assert!(held["valid_ms"].as_u64() >= Some(200_000));
     let znode = held["check"]["path"].as_str().unwrap();
@@ -60,7 +61,8 @@ async fn session_and_key_name_an_attempt() {
     let session = expect(&rest, "POST /v1/sessions", &[], 201).await;
     let [id, secret] = ["session_id", "secret"].map(|field| session[field].as_str().unwrap());
     let key = |key| [("quorate-session", id), ("quorate-session-secret", secret), ("idempotency-key", key)];
-    let (read, write) = ("POST /v1/locks/a?mode=read", "POST /v1/locks/a?mode=write&keep_place=true&wait=1ms");
+    let read = "POST /v1/locks/a?mode=read";
+    let write = "POST /v1/locks/a?mode=write&keep_place=true&wait=1ms";
     let without_key = expect(&rest, read, &key("1")[..2], 400).await;
     assert!(without_key["detail"].as_str().unwrap().starts_with("Idempotency-Key: "), "{without_key}");
     let first = expect(&rest, read, &key("1"), 201).await;
@@ -168,7 +170,8 @@ async fn strict_long_poll_answers_when_the_holders_differ() {
 async fn waits_outlast_the_time_limit_and_end_at_shutdown() {
     let server = Server::start();
     let gateway = Gateway::start(&[server.address("grpc")], &["--timeout", "5s"]);
-    let (rest, shell) = (gateway.rest(), Shell::new(gateway.address()));
+    let rest = gateway.rest();
+    let shell = Shell::new(gateway.address());
     expect(&server.rest(), "POST /v1/locks/a?timeout_ms=300000", &[], 201).await;
     expect(&server.rest(), "POST /v1/locks/a?wait=1100ms", &[], 409).await;
     assert!(!server.log().contains("lock-waits"), "a wait is no slow request");

@@ -49,7 +49,8 @@ async fn missing_right_is_named_and_audited_and_leaves_nothing_behind() {
     for (number, (missing, name)) in
         (0..).zip([(Perms::CREATE, "CREATE"), (Perms::READ, "READ"), (Perms::DELETE, "DELETE")])
     {
-        let (path, acl) = (format!("/lock-{number}"), acl(&[("world", "anyone", Perms(Perms::ALL.0 - missing.0))]));
+        let path = format!("/lock-{number}");
+        let acl = acl(&[("world", "anyone", Perms(Perms::ALL.0 - missing.0))]);
         check(&alice, AcquireRequest { path: path.clone(), acl: acl.clone(), ..one_call() }, name).await;
         create(&alice, &path, acl).await;
         check(&alice, AcquireRequest { path, ..one_call() }, name).await;
@@ -144,7 +145,8 @@ async fn revoked_token_ends_waits_and_observers() {
     let [alice, bob] = ["--subject alice --tenant shop", "--subject bob --tenant shop"]
         .map(|name| Caller::with_token(&server, &files.mint(name)));
     bob.take().await;
-    let (waiting, mut observed) = (alice.enqueue(one_call(), 2).await, alice.observe().await.unwrap());
+    let waiting = alice.enqueue(one_call(), 2).await;
+    let mut observed = alice.observe().await.unwrap();
     observed.message().await.unwrap();
     run_as_operator(&files, &server, "token revoke --subject local/alice");
     assert_eq!([failure(waiting.await.unwrap()), failure(observed.message().await)], ["TOKEN_REFUSED"; 2]);
@@ -158,7 +160,8 @@ async fn all_written_bytes_count_for_the_rate_and_a_release_is_not_held_up() {
     run_as_operator(&files, &server, "tenant create shop --write-rate 1KiB");
     let alice = Caller::with_token(&server, &files.mint("--subject alice --tenant shop"));
     // Each of the 60 parents gets this ACL.
-    let (path, acl) = ("/x".repeat(60), acl(&[("world", "anyone", Perms::ALL); 100]));
+    let path = "/x".repeat(60);
+    let acl = acl(&[("world", "anyone", Perms::ALL); 100]);
     let held = alice.acquire(AcquireRequest { path, acl, ..one_call() }).await.unwrap();
     assert_eq!(failure(alice.acquire(one_call()).await), "TENANT_THROTTLED");
     alice.release(&held.hold.unwrap()).await.unwrap();

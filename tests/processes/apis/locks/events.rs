@@ -19,7 +19,8 @@ async fn start_ensemble(options: EnsembleOptions) -> (Ensemble, u8, u8) {
 async fn holds_and_places_outlast_the_leader_and_the_server_of_a_caller() {
     let (mut ensemble, leader, follower) = start_ensemble(EnsembleOptions::default()).await;
     let [at_leader, caller] = [leader, follower].map(|id| Caller::at(ensemble.server(id)));
-    let (first, second) = (at_leader.take().await, at_leader.new_hold().await);
+    let first = at_leader.take().await;
+    let second = at_leader.new_hold().await;
     let broken = at_leader.enqueue(attempt(&second), 2).await;
     let third = caller.enqueue(one_call(), 3).await;
     let queue = caller.queue().await;
@@ -39,7 +40,8 @@ async fn server_that_is_cut_off_confirms_nothing_and_cleans_up_when_it_is_back()
     let (ensemble, leader, follower) =
         start_ensemble(EnsembleOptions { is_impatient: true, ..EnsembleOptions::default() }).await;
     let [cut_off, other] = [leader, follower].map(|id| Caller::at(ensemble.server(id)));
-    let (first, second) = (cut_off.take().await, cut_off.new_hold().await);
+    let first = cut_off.take().await;
+    let second = cut_off.new_hold().await;
     let waiting = [cut_off.enqueue(attempt(&second), 2).await, cut_off.enqueue(one_call(), 3).await];
     let mut observed = cut_off.observe().await.unwrap();
     observed.message().await.unwrap();
@@ -57,7 +59,8 @@ async fn server_that_is_cut_off_confirms_nothing_and_cleans_up_when_it_is_back()
 async fn server_that_stops_closes_the_sessions_that_only_it_knows() {
     let (mut ensemble, leader, follower) = start_ensemble(EnsembleOptions::default()).await;
     let [stopping, other] = [leader, follower].map(|id| Caller::at(ensemble.server(id)));
-    let (first, second) = (stopping.take().await, stopping.new_hold().await);
+    let first = stopping.take().await;
+    let second = stopping.new_hold().await;
     let waiting = [stopping.enqueue(one_call(), 2).await, stopping.enqueue(attempt(&second), 3).await];
     ensemble.server(leader).terminate();
     for call in waiting {
@@ -73,7 +76,8 @@ async fn server_that_stops_closes_the_sessions_that_only_it_knows() {
 async fn end_of_a_session_ends_its_wait_and_its_hold() {
     let server = Server::start();
     let caller = Caller::at(&server);
-    let (first, second) = (caller.take().await, caller.new_hold().await);
+    let first = caller.take().await;
+    let second = caller.new_hold().await;
     let waiting = caller.enqueue(attempt(&second), 2).await;
     caller.sessions().close(v1::CloseRequest { session: second.session.clone() }).await.unwrap();
     assert_eq!(failure(waiting.await.unwrap()), "SESSION_EXPIRED");
@@ -102,7 +106,8 @@ async fn attempt_whose_znode_was_deleted_is_lost() {
 async fn caller_that_vanishes_keeps_its_place_only_with_a_session_of_its_own() {
     let server = Server::start();
     let caller = Caller::at(&server);
-    let (_, second) = (caller.take().await, caller.new_hold().await);
+    caller.take().await;
+    let second = caller.new_hold().await;
     let began = std::time::Instant::now();
     caller.enqueue(attempt(&second), 2).await.abort();
     caller.enqueue(one_call(), 3).await.abort();
@@ -165,7 +170,8 @@ async fn observer_that_does_not_read_delays_no_contender_and_skips_to_the_presen
     let caller = Caller::at(&server);
     let endpoint = tonic::transport::Channel::from_shared(format!("http://{}", server.address("grpc"))).unwrap();
     let stalled = Caller { connection: endpoint.initial_stream_window_size(65_535).connect_lazy(), ..caller.clone() };
-    let (mut unread, mut read) = (stalled.observe().await.unwrap(), caller.observe().await.unwrap());
+    let mut unread = stalled.observe().await.unwrap();
+    let mut read = caller.observe().await.unwrap();
     let messages_before = async |stream: &mut tonic::Streaming<v1::ObserveResponse>, token| {
         let mut count = 0;
         while stream.message().await.unwrap().unwrap().holders.iter().all(|holder| holder.token != token) {

@@ -90,7 +90,8 @@ async fn copy_that_gives_up_does_not_take_the_lock_away() {
     let leader = ensemble.leader().await;
     let follower = ensemble.others(leader)[0];
     let [quick, slow] = [leader, follower].map(|id| Caller::at(ensemble.server(id)));
-    let (blocker, hold) = (quick.take().await, quick.new_hold().await);
+    let blocker = quick.take().await;
+    let hold = quick.new_hold().await;
     let giving_up = slow.acquire(AcquireRequest { wait_ms: 2_000, ..attempt(&hold) });
     let holding = async {
         wait::until("the wait", async || slow.client.status().await.unwrap().watches > 0).await;

@@ -62,7 +62,8 @@ async fn assert_locks_work(rest: &RestClient, client: &Client) {
 #[tokio::test]
 async fn strict_large_event_for_many_stays_within_the_memory() {
     let server = start("--process-memory-limit 192MiB");
-    let (client, mut crowd) = (client(&server), Crowd::default());
+    let client = client(&server);
+    let mut crowd = Crowd::default();
     let mut unread = Vec::new();
     for _ in 0..20 {
         unread.push(server.rest().events(WATCH, None).await.unwrap());
@@ -89,7 +90,8 @@ async fn strict_large_writes_of_many_stay_within_the_memory_of_a_full_server() {
 #[tokio::test]
 async fn quiet_subscriber_resumes_behind_ten_histories_and_after_a_restart() {
     let mut server = start("--history-bytes 256KiB --snapshot-bytes 1MiB --segment-bytes 1MiB");
-    let (client, mut stream) = (client(&server), server.rest().events(WATCH, None).await.unwrap());
+    let client = client(&server);
+    let mut stream = server.rest().events(WATCH, None).await.unwrap();
     stream.next().await.unwrap();
     client.create("/app/config", "").parents().await.unwrap();
     let [first, mut last] = [stream.next().await, stream.next().await].map(|event| event.unwrap().unwrap().id);
@@ -110,7 +112,8 @@ async fn quiet_subscriber_resumes_behind_ten_histories_and_after_a_restart() {
 #[tokio::test]
 async fn subscribers_leave_room_for_locks_and_backups() {
     for (limit, admitted) in [("--subscribers-max 20", 20), ("--connections-max 30", 22)] {
-        let (server, mut crowd) = (start(limit), Crowd::default());
+        let server = start(limit);
+        let mut crowd = Crowd::default();
         crowd.add_streams(28, streams(&server));
         crowd.until(|tally| tally.started == admitted && tally.ended >= 6).await;
         assert_locks_work(&server.rest(), &client(&server)).await;
@@ -125,8 +128,10 @@ async fn subscribers_of_a_tenant_leave_room_for_its_other_work() {
     let operator = server.rest().with_token(&files.mint("--subject operator --scope cluster:admin"));
     let created = operator.send(Method::POST, "/v1/tenants", &[], r#"{"name":"shop","limits":{"streams":5}}"#).await;
     assert_eq!(created.unwrap().status, 201);
-    let (token, mut crowd) = (files.mint("--subject app --tenant shop"), Crowd::default());
-    let (rest, client) = (server.rest().with_token(&token), client(&server).with_token(&token));
+    let token = files.mint("--subject app --tenant shop");
+    let mut crowd = Crowd::default();
+    let rest = server.rest().with_token(&token);
+    let client = client(&server).with_token(&token);
     crowd.add_streams(5, EventStreams { token: Some(token), ..streams(&server) });
     crowd.until_started().await;
     assert_eq!(rest.get(WATCH).await.unwrap().status, 507);
@@ -137,7 +142,8 @@ async fn subscribers_of_a_tenant_leave_room_for_its_other_work() {
 
 #[tokio::test]
 async fn proxies_that_keep_their_connections_leave_room_for_probes() {
-    let (server, mut kept) = (start("--health 127.0.0.1:0"), Vec::new());
+    let server = start("--health 127.0.0.1:0");
+    let mut kept = Vec::new();
     for _ in 0..300 {
         let socket = TcpStream::connect(server.address("health")).await.unwrap();
         let (mut proxy, connection) = h2::client::handshake(socket).await.unwrap();
@@ -154,7 +160,8 @@ async fn aged_subscribers_spread_and_lose_nothing() {
     let arguments = words("--watch-age-max-ms 1000");
     let ensemble = Ensemble::start_with(EnsembleOptions { arguments, ..EnsembleOptions::default() });
     ensemble.wait_until_serving(&[1, 2, 3]).await;
-    let (client, mut crowd) = (ensemble.client(&[1, 2, 3]).in_order().build(), Crowd::default());
+    let client = ensemble.client(&[1, 2, 3]).in_order().build();
+    let mut crowd = Crowd::default();
     crowd.add_watches(10, &client.watch("/app").kind(WatchKind::Recursive));
     crowd.add_streams(10, streams(ensemble.server(1)));
     crowd.add_streams(10, EventStreams { sharing: Some(10), ..streams(ensemble.server(1)) });
@@ -179,7 +186,8 @@ async fn aged_watch_ends_after_a_bookmark_unless_a_lock_needs_its_connection() {
         let request = v1::WatchRequest { action: Some(v1::watch_request::Action::Create(create)) };
         service.watch(tokio_stream::once(request)).await.unwrap().into_inner()
     };
-    let (for_lock, subscription) = (watch("/job/lock-0000000001").await, watch("/app").await);
+    let for_lock = watch("/job/lock-0000000001").await;
+    let subscription = watch("/app").await;
     let messages = tokio::spawn(subscription.collect::<Vec<_>>());
     // Longer than the maximum age.
     sleep(Duration::from_millis(1_500)).await;

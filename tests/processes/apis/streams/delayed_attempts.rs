@@ -22,7 +22,9 @@ async fn refusal_after_a_stalled_attempt_is_in_doubt() {
         client.set("/leader", "").upsert().await.unwrap();
         client
     };
-    let (plain, multi, raising) = (connect().await, connect().await, connect().await);
+    let plain = connect().await;
+    let multi = connect().await;
+    let raising = connect().await;
     let session = connect().await.open_session(Duration::from_secs(30)).await.unwrap();
     session.sync().await.unwrap();
     let other = ensemble.client(&[leader]).build();

@@ -16,7 +16,8 @@ const HANDSHAKES: usize = 400;
 /// Lets process `pid` find the first messages of all handshakes at `address`, and then a request at `http`. Returns the
 /// number of handshakes that it has answered before the request.
 async fn count_earlier_handshakes(config: &Arc<ClientConfig>, pid: u32, address: &str, http: &str) -> usize {
-    let (name, mut hello) = (ServerName::try_from("127.0.0.1").unwrap(), Vec::new());
+    let name = ServerName::try_from("127.0.0.1").unwrap();
+    let mut hello = Vec::new();
     ClientConnection::new(Arc::clone(config), name.clone()).unwrap().write_tls(&mut hello).unwrap();
     let mut clients: Vec<_> = (0..HANDSHAKES).map(|_| std::net::TcpStream::connect(address).unwrap()).collect();
     let other = TcpStream::connect(http).await.unwrap();

@@ -55,8 +55,10 @@ impl TestServer {
         let process = Server::start_with(ServerOptions { arguments, ..ServerOptions::default() });
         let address = process.address("zookeeper").parse().unwrap();
         let mut client = connect(address).await;
-        let (path, data) = ("/large".into(), vec![7; DATA_BYTES]);
-        let (acl, flags) = (Some(vec![OPEN_ACL]), create_flags::PERSISTENT);
+        let path = "/large".into();
+        let data = vec![7; DATA_BYTES];
+        let acl = Some(vec![OPEN_ACL]);
+        let flags = create_flags::PERSISTENT;
         let create = Create { opcode: OpCode::Create, path, data: Some(&data), acl, flags, ttl_ms: 0 };
         client.push(1, &Request::Create(create));
         client.flush().await.unwrap();
@@ -69,7 +71,8 @@ impl TestServer {
     async fn run_normal_client(&self, end: impl Future<Output = ()>) {
         let mut client = connect(self.address).await;
         let before = self.process.stats().resident_bytes;
-        let (mut slowest, mut peak_bytes) = (Duration::ZERO, 0);
+        let mut slowest = Duration::ZERO;
+        let mut peak_bytes = 0;
         let requests = async {
             loop {
                 let sent = Instant::now();
@@ -122,7 +125,8 @@ async fn strict_clients_that_never_read_are_disconnected_without_affecting_other
         stream
     }));
     let clients = async {
-        let (streams, rest) = (never_reading.await, server.process.rest());
+        let streams = never_reading.await;
+        let rest = server.process.rest();
         wait::until("only the normal client", async || rest.metric("quorate_connections").await == 1).await;
         join_all(streams.into_iter().map(wait_for_close)).await;
     };

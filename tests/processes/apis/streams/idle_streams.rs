@@ -32,7 +32,8 @@ async fn strict_idle_streams_use_little_memory_and_get_events_at_once() {
         let opening = (0..STREAMS_PER_CONNECTION).map(|_| open(client.clone()));
         streams.extend(join_all(opening).await);
     }
-    let (during, stream_count) = (server.stats(), streams.len());
+    let during = server.stats();
+    let stream_count = streams.len();
     let stream_bytes = during.resident_bytes.saturating_sub(before.resident_bytes) / stream_count as u64;
     strict::at_most("bytes of an idle stream", stream_bytes, STREAM_BYTES_MAX);
 

@@ -42,7 +42,8 @@ async fn long_polls_get_every_event_once() {
             put(&writer, if change % 3 == 0 { "/b" } else { "/a" }, change).await;
         }
     });
-    let (mut received, mut poll_count) = (Vec::new(), 0);
+    let mut received = Vec::new();
+    let mut poll_count = 0;
     let polling = async {
         while received.len() < CHANGES {
             let (more, after) = poll(&rest, &next).await;

@@ -82,7 +82,8 @@ impl AttachedChannel {
     }
 
     async fn create_ephemeral(&mut self, path: &str) {
-        let (path, mode) = (path.to_owned(), CreateMode::Ephemeral.into());
+        let path = path.to_owned();
+        let mode = CreateMode::Ephemeral.into();
         let create = v1::CreateRequest { path, mode, ..v1::CreateRequest::default() };
         let reply = self.execute(Operation::Create(create)).await;
         assert!(matches!(reply, Reply::Create(_)), "{reply:?}");

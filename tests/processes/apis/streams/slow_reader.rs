@@ -54,7 +54,8 @@ async fn strict_unread_watch_is_canceled_without_affecting_others() {
     });
 
     let began = Instant::now();
-    let (mut slowest, mut newest) = (Duration::ZERO, 0);
+    let mut slowest = Duration::ZERO;
+    let mut newest = 0;
     for _ in 0..WRITES {
         let data = Some(vec![7; DATA_BYTES].into());
         let sent = Instant::now();
@@ -84,7 +85,9 @@ async fn strict_unread_watch_is_canceled_without_affecting_others() {
 /// Reads an event stream until the change `newest`. When the stream ends, reconnects as a browser does. Events may be
 /// skipped, but there are no duplicates, and the order is right. Returns the number of events.
 async fn catch_up(server: &Server, mut stream: SseReader, newest: u64) -> usize {
-    let (mut received, mut last, mut id) = (0, 0, String::new());
+    let mut received = 0;
+    let mut last = 0;
+    let mut id = String::new();
     while last < newest {
         let Ok(Some(event)) = stream.next().await else {
             stream = server.rest().events(UNREAD_TARGET, Some(&id)).await.unwrap();
@@ -127,7 +130,8 @@ async fn strict_unread_event_streams_do_not_affect_others() {
     assert_eq!(rest.metric("quorate_gateway_event_streams").await, 3);
 
     let began = Instant::now();
-    let (mut newest, mut slowest) = (0, Duration::ZERO);
+    let mut newest = 0;
+    let mut slowest = Duration::ZERO;
     wait::until("the end of the unread socket", async || {
         let written = rest.put("/v1/znodes/slow", vec![7; DATA_BYTES]).await.unwrap();
         assert_eq!(written.status, 200);
@@ -171,7 +175,8 @@ async fn open_blocked_stream(server: &Server, target: &str) -> (h2::client::Send
 
 /// Reads a watch to its end: the events already sent, and then the cancellation. Returns a summary.
 async fn read_until_end(stream: &mut tonic::Streaming<v1::SubscribeResponse>) -> String {
-    let (mut events, mut last) = (0, 0);
+    let mut events = 0;
+    let mut last = 0;
     loop {
         let response = match wait::on("the end of the watch", stream.message()).await {
             Ok(Some(response)) => response,

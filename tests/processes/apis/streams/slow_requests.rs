@@ -28,7 +28,9 @@ async fn slow_requests_are_logged_with_their_api() {
     let server = Server::start_with(ServerOptions { arguments, allows_faults: true, ..ServerOptions::default() });
     let client =
         |access| Client::builder().addresses([server.address("grpc")]).request_timeout(WAIT_MAX).access(access).build();
-    let (channel, unary, rest) = (client(Access::Channel), client(Access::Unary), server.rest());
+    let channel = client(Access::Channel);
+    let unary = client(Access::Unary);
+    let rest = server.rest();
     let began = Instant::now();
     channel.create("/fast", "").await.unwrap();
     assert!(channel.get("/none").await.is_err());
@@ -51,7 +53,9 @@ async fn slow_requests_are_logged_with_their_api() {
     // The log field `door` names the API.
     let of_api = |api: &str| logged.iter().filter(|fields| fields["door"] == api).collect::<Vec<_>>();
     // The gateway sends the HTTP request to the server over a Channel, so there are two Channel requests.
-    let (channels, calls, requests) = (of_api("channel"), of_api("call"), of_api("http"));
+    let channels = of_api("channel");
+    let calls = of_api("call");
+    let requests = of_api("http");
     assert_eq!((channels.len(), calls.len(), requests.len()), (2, 1, 1), "{logged:?}");
     for fields in channels.iter().chain(&calls) {
         assert_eq!((&fields["op"], &fields["path_bytes"]), (&Value::from("set_data"), &Value::from("/fast".len())));

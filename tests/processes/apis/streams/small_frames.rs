@@ -74,7 +74,8 @@ async fn check_stream<Q: Message, R: Message + Default>(
     };
     send_at_once(server, &mut requests, (1..=MESSAGES as u64).map(frame)).await;
     let mut body = response.await.unwrap_or_else(|error| panic!("{method}: {error}")).into_body();
-    let (mut received, mut answers) = (BytesMut::new(), 0);
+    let mut received = BytesMut::new();
+    let mut answers = 0;
     while answers < MESSAGES {
         let data = wait::on(method, body.data()).await.expect("the stream is open");
         let data = data.unwrap_or_else(|error| panic!("{method}: {error}"));

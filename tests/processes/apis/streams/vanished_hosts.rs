@@ -52,7 +52,9 @@ async fn strict_server_closes_connections_of_vanished_hosts_and_keeps_idle_ones(
             open(server.address("zookeeper"), &session).await,
         ]
     };
-    let (_idle, vanishing, rest) = (open_all().await, open_all().await, server.rest());
+    let _idle = open_all().await;
+    let vanishing = open_all().await;
+    let rest = server.rest();
     assert_eq!((rest.metric(EVENT_STREAMS).await, rest.metric("quorate_connections").await), (2, 4));
     vanishing.iter().for_each(vanish);
     let vanished = Instant::now();
@@ -81,7 +83,8 @@ async fn strict_streams_of_vanished_hosts_end_within_a_minute() {
 async fn strict_wait_for_a_lock_keeps_a_session_alive_only_while_its_host_answers() {
     let Some(()) = enter_own_network(vec![()], 1) else { return };
     let server = Server::start();
-    let (caller, gateway) = (Caller::at(&server), Gateway::start(&[server.address("grpc")], &[]));
+    let caller = Caller::at(&server);
+    let gateway = Gateway::start(&[server.address("grpc")], &[]);
     caller.acquire(one_call()).await.unwrap();
     let mut streams = Vec::new();
     for address in [server.address("http"), server.address("http"), gateway.address()] {
@@ -96,8 +99,8 @@ async fn strict_wait_for_a_lock_keeps_a_session_alive_only_while_its_host_answer
     tokio::spawn(
         async move { locks.acquire(AcquireRequest { wait_ms: 60_000, timeout_ms: 4_000, ..one_call() }).await },
     );
-    let (mut near, mut far) =
-        (relay.accept().await.unwrap().0, TcpStream::connect(server.address("grpc")).await.unwrap());
+    let mut near = relay.accept().await.unwrap().0;
+    let mut far = TcpStream::connect(server.address("grpc")).await.unwrap();
     let outlast_sessions = async {
         caller.wait_for_length(5).await;
         sleep(Duration::from_secs(5)).await;

@@ -28,14 +28,17 @@ async fn strict_watches_are_refused_before_they_exceed_the_memory() {
         if exist {
             join_all((0..WATCHES_PER_CLIENT).map(async |at| stage.client.create(path(at), "").await.unwrap())).await;
         }
-        let (mut clients, mut count, mut is_refused) = (Vec::new(), 0, false);
+        let mut clients = Vec::new();
+        let mut count = 0;
+        let mut is_refused = false;
         while !is_refused {
             assert!(exist || count * path_bytes < (mib << 20) as usize, "the paths alone exceed the limit");
             if count % WATCHES_PER_CLIENT == 0 {
                 let address = server.address("zookeeper").parse().unwrap();
                 clients.push(Connection::connect(address, &Connection::new_session(300_000)).await.unwrap().0);
             }
-            let (client, batch) = (clients.last_mut().unwrap(), count..count + 500);
+            let client = clients.last_mut().unwrap();
+            let batch = count..count + 500;
             for path in batch.clone().map(path) {
                 client.push(1, &Request::Exists { path: path.as_str().into(), watch: true });
             }
@@ -58,7 +61,8 @@ async fn strict_server_on_a_large_node_is_filled_within_its_memory() {
     for mib in sized(vec![128], vec![256, 1_024]) {
         // The default on a node with many cores.
         let threads = mib / 64;
-        let (server, value) = (start(mib, &format!("--threads {threads}")), text(700_000));
+        let server = start(mib, &format!("--threads {threads}"));
+        let value = text(700_000);
         join_all((0..32).map(async |client| {
             let rest = server.rest();
             for number in (client..).step_by(32) {

@@ -45,7 +45,8 @@ impl Link {
         }
         let (near, far) = tokio::io::duplex(STEP_BYTES);
         tasks.spawn(async move {
-            let ((from_server, to_server), (from_client, to_client)) = (stream.split(), tokio::io::split(far));
+            let (from_server, to_server) = stream.split();
+            let (from_client, to_client) = tokio::io::split(far);
             tokio::select! {
                 _ = self.carry(from_server, to_client) => {}
                 _ = self.carry(from_client, to_server) => {}
@@ -55,7 +56,9 @@ impl Link {
     }
 
     async fn carry(self, mut from: impl AsyncRead + Unpin, mut to: impl AsyncWrite + Unpin) -> io::Result<()> {
-        let (mut step, mut carried_bytes, mut due) = (vec![0; STEP_BYTES], 0, Instant::now());
+        let mut step = vec![0; STEP_BYTES];
+        let mut carried_bytes = 0;
+        let mut due = Instant::now();
         while let bytes @ 1.. = from.read(&mut step).await? {
             carried_bytes += bytes;
             if let Link::Thin(rate) = self {

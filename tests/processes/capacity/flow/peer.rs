@@ -106,7 +106,8 @@ impl Peer {
                 other => Err(format!("{other:?}"))?,
             },
             Api::ZooKeeper => {
-                let (watch, path) = (path == self.watched, &*self.with_chroot(path));
+                let watch = path == self.watched;
+                let path = &*self.with_chroot(path);
                 let mut reply = self.zookeeper(Some(Request::GetData { path: path.into(), watch })).await?;
                 let length = reply.get_u32() as usize;
                 reply.slice(..length)
@@ -139,7 +140,8 @@ impl Peer {
                 while !send_initial && !self.line().await?.starts_with("id:") {}
             }
             Api::Grpc | Api::Channel => {
-                let (path, kind) = (path.into(), v1::WatchKind::Recursive.into());
+                let path = path.into();
+                let kind = v1::WatchKind::Recursive.into();
                 let watches = vec![v1::WatchCreate { path, kind, send_initial, with_data: true, ..Default::default() }];
                 self.stream = reader(self.call("WatchService/Subscribe", v1::SubscribeRequest { watches }).await?);
                 self.receive_events().await?;
@@ -206,7 +208,8 @@ impl Peer {
         if body.trailers().is_none_or(|trailers| trailers["grpc-status"] != "0") {
             Err(format!("{:?}", body.trailers()))?;
         }
-        let (mut messages, mut response) = (body.to_bytes(), R::default());
+        let mut messages = body.to_bytes();
+        let mut response = R::default();
         while !messages.is_empty() {
             let length = messages.get_uint(5) as usize;
             response.merge(messages.split_to(length))?;
@@ -293,7 +296,8 @@ fn reader(body: Incoming) -> Body {
 }
 
 async fn message<M: Message + Default>(body: &mut Body) -> Result<M> {
-    let (_is_compressed, mut message) = (body.read_u8().await?, vec![0; body.read_u32().await? as usize]);
+    let _is_compressed = body.read_u8().await?;
+    let mut message = vec![0; body.read_u32().await? as usize];
     body.read_exact(&mut message).await?;
     Ok(M::decode(Bytes::from(message))?)
 }

@@ -41,8 +41,10 @@ async fn strict_thousand_low_bandwidth_watches_get_a_large_change() {
 }
 
 async fn send_change_over_low_bandwidth_links(count: usize, apis: &[Api]) {
-    let (name, mib) = (format!("{count} thin subscribers over {apis:?}"), sized(128, 256));
-    let (server, value) = (start(mib, ""), text(LARGE_BYTES));
+    let name = format!("{count} thin subscribers over {apis:?}");
+    let mib = sized(128, 256);
+    let server = start(mib, "");
+    let value = text(LARGE_BYTES);
     let stage = Stage::new(&server, None).await;
     let mut thin = stage.peers(count, apis, Link::Thin(THIN_RATE)).await;
     all(&mut thin, async |peer| peer.watch("/large", false).await).await;
@@ -59,7 +61,9 @@ async fn send_change_over_low_bandwidth_links(count: usize, apis: &[Api]) {
 
 #[tokio::test]
 async fn strict_stalled_readers_of_a_full_server_delay_no_other_client() {
-    let (name, mib, value) = ("stalled readers of a full server", sized(128, 256), text(LARGE_BYTES));
+    let name = "stalled readers of a full server";
+    let mib = sized(128, 256);
+    let value = text(LARGE_BYTES);
     let server = start(mib, "--read-timeout-ms 300000");
     let stage = Stage::new(&server, None).await;
     let paths = stage.fill(90, LARGE_BYTES).await;
@@ -100,9 +104,12 @@ fn longest_send_queue(server: &Server, api: &str) -> usize {
 
 #[tokio::test]
 async fn strict_stalled_subscribers_delay_no_other_tenant() {
-    let (name, mib, files) = ("stalled subscribers of another tenant", sized(128, 256), AuthFiles::create());
+    let name = "stalled subscribers of another tenant";
+    let mib = sized(128, 256);
+    let files = AuthFiles::create();
     let (server, _, [shop, bank]) = start_with_tenants(mib, &files).await;
-    let (shop, bank) = (Stage::new(&server, Some(shop)).await, Stage::new(&server, Some(bank)).await);
+    let shop = Stage::new(&server, Some(shop)).await;
+    let bank = Stage::new(&server, Some(bank)).await;
     let mut stalled = shop.peers(sized(30, 200), &[Api::Http1], Link::Stalling).await;
     stalled.extend(shop.peers(30, &[Api::Http2, Api::Gateway, Api::Grpc], Link::Stalling).await);
     all(&mut stalled, async |peer| peer.watch("/large", false).await).await;
@@ -116,7 +123,9 @@ async fn strict_stalled_subscribers_delay_no_other_tenant() {
 
 #[tokio::test]
 async fn strict_no_fast_reader_of_a_large_value_is_refused() {
-    let (name, mib, value) = ("500 fast readers", sized(128, 256), text(500_000));
+    let name = "500 fast readers";
+    let mib = sized(128, 256);
+    let value = text(500_000);
     let server = start(mib, "");
     let stage = Stage::new(&server, None).await;
     stage.client.set("/large", value.clone()).await.unwrap();
@@ -130,7 +139,8 @@ async fn strict_no_fast_reader_of_a_large_value_is_refused() {
 #[tokio::test]
 async fn strict_initial_state_ends_although_other_changes_outrun_the_history() {
     let server = start(0, sized("--history-bytes 256KiB", ""));
-    let (stage, other) = (Stage::new(&server, None).await, text(100_000));
+    let stage = Stage::new(&server, None).await;
+    let other = text(100_000);
     let mut ticks = interval(Duration::from_secs(1) / 30);
     let writes = async {
         loop {

@@ -43,7 +43,9 @@ async fn strict_backup_of_a_full_server_disconnects_no_writer_and_delays_no_othe
         let (ensemble, ids) = start(voters, mib, false).await;
         let [leader, source] = ids.map(|id| ensemble.server(id));
         let stage = Stage::new(leader, None).await;
-        let (paths, value, is_saved) = (stage.fill(95, bytes).await, text(bytes), Cell::new(false));
+        let paths = stage.fill(95, bytes).await;
+        let value = text(bytes);
+        let is_saved = Cell::new(false);
         let mut writer = stage.peers(1, &[Api::ZooKeeper], Link::Fast).await;
         let writes = all(&mut writer, async |peer| {
             // From the end, which the snapshot reaches last.
@@ -67,7 +69,8 @@ async fn lock_passes_a_large_write_that_waits_for_a_snapshot() {
         let (ensemble, ids) = start(voters, 128, true).await;
         let [leader, source] = ids.map(|id| ensemble.server(id));
         let stage = Stage::new(leader, None).await;
-        let (paths, value) = (stage.fill(60, LARGE_BYTES).await, text(LARGE_BYTES));
+        let paths = stage.fill(60, LARGE_BYTES).await;
+        let value = text(LARGE_BYTES);
         let mut writer = stage.peers(1, &[Api::ZooKeeper], Link::Fast).await.remove(0);
         source.faults().hang(FileKinds::SNAPSHOTS);
         let writes = async {
@@ -94,9 +97,11 @@ async fn http_write_passes_a_small_one_that_waits_for_a_snapshot() {
         let arguments = arguments(128, "--threads 0");
         let options = EnsembleOptions { voters: 1, arguments, allows_faults: true, ..Default::default() };
         let ensemble = Ensemble::start_with(options);
-        let (server, value) = (ensemble.server(ensemble.leader().await), text(100));
+        let server = ensemble.server(ensemble.leader().await);
+        let value = text(100);
         let stage = Stage::new(server, None).await;
-        let (paths, mut peers) = (stage.fill(60, LARGE_BYTES).await, stage.peers(2, &[api], Link::Fast).await);
+        let paths = stage.fill(60, LARGE_BYTES).await;
+        let mut peers = stage.peers(2, &[api], Link::Fast).await;
         let [first, second] = &mut peers[..] else { unreachable!() };
         server.faults().hang(FileKinds::SNAPSHOTS);
         let writes = async {

@@ -43,7 +43,8 @@ pub(super) async fn start_with_tenants_and(
     files: &AuthFiles,
 ) -> (Server, String, [Member; 2]) {
     let server = start(mib, &format!("{further} --auth {}", files.dir().join("auth.toml").display()));
-    let (token, tenants) = (files.mint("--subject operator --scope cluster:read,cluster:admin"), ["shop", "bank"]);
+    let token = files.mint("--subject operator --scope cluster:read,cluster:admin");
+    let tenants = ["shop", "bank"];
     let operator =
         Client::builder().addresses([server.address("grpc")]).token(&token).request_timeout(WAIT_MAX).build();
     for tenant in tenants {
@@ -110,7 +111,8 @@ impl Stage<'_> {
     /// Fills this part of `memory_limit` with values of one size. Returns their paths.
     pub(super) async fn fill(&self, percent: u64, bytes: usize) -> Vec<String> {
         let limit = async || Some(self.rest.metric("quorate_state_memory_limit_bytes").await).filter(|it| *it > 0);
-        let (limit, value) = (wait::until("the limit in the metrics", limit).await, text(bytes));
+        let limit = wait::until("the limit in the metrics", limit).await;
+        let value = text(bytes);
         let paths: Vec<_> = (0..limit * percent / 100 / bytes as u64).map(|at| format!("/full-{at:04}")).collect();
         for path in &paths {
             self.client.create(path, value.clone()).await.unwrap();
@@ -123,7 +125,8 @@ impl Stage<'_> {
         let held = self.rest.send(Method::POST, "/v1/locks/job?timeout_ms=300000", &[], "").await.unwrap();
         assert_eq!(held.status, 201, "{held:?}");
         let session = self.client.open_session(WAIT_MAX).await.unwrap();
-        let (lock, hold) = (Lock::new(&session, "/job"), held.json()["hold"].as_str().unwrap().to_owned());
+        let lock = Lock::new(&session, "/job");
+        let hold = held.json()["hold"].as_str().unwrap().to_owned();
         let release = async {
             wait::until("a waiter", async || self.client.lock_holders("/job").await.unwrap().waiting == 1).await;
             self.rest.send(Method::DELETE, "/v1/locks/job", &[("quorate-hold", &hold)], "").await.unwrap()
@@ -134,7 +137,8 @@ impl Stage<'_> {
 
     /// Runs a load, while healthy clients of each API read, get events and take locks. None of them may fail.
     pub(super) async fn beside_healthy<T>(&self, name: &str, load: impl Future<Output = T>) -> T {
-        let (value, is_over) = (text(HEALTHY_BYTES), Cell::new(false));
+        let value = text(HEALTHY_BYTES);
+        let is_over = Cell::new(false);
         self.client.set("/healthy", value.clone()).upsert().await.unwrap();
         let mut readers = self.peers(Api::ALL.len(), Api::ALL, Link::Fast).await;
         let mut watchers = self.peers(Api::ALL.len(), Api::ALL, Link::Fast).await;

@@ -46,7 +46,8 @@ async fn wait_for_status(server: &Server, token: Option<&str>, texts: &[&str]) {
 #[tokio::test]
 async fn strict_writers_that_come_together_all_succeed() {
     for (mib, percent) in sized(vec![(128, 0)], vec![(256, 0), (512, 90)]) {
-        let (server, value) = (start(mib, ""), text(LARGE_BYTES));
+        let server = start(mib, "");
+        let value = text(LARGE_BYTES);
         let stage = Stage::new(&server, None).await;
         stage.fill(percent, LARGE_BYTES).await;
         for apis in [&[Api::ZooKeeper], Api::ALL] {
@@ -59,7 +60,9 @@ async fn strict_writers_that_come_together_all_succeed() {
 
 #[tokio::test]
 async fn strict_low_bandwidth_writers_and_readers_finish_in_a_shortage() {
-    let (name, server, value) = ("thin writers and readers", start(128, ""), text(LARGE_BYTES));
+    let name = "thin writers and readers";
+    let server = start(128, "");
+    let value = text(LARGE_BYTES);
     let stage = Stage::new(&server, None).await;
     // Each transfer outlasts the time after which a client without progress is closed.
     let mut thin = stage.peers(TOO_MANY, Api::ALL, Link::Thin(170_000)).await;
@@ -75,9 +78,11 @@ async fn strict_low_bandwidth_writers_and_readers_finish_in_a_shortage() {
 #[tokio::test]
 async fn strict_stalled_writers_are_closed_for_those_that_wait() {
     for api in [Api::Http1, Api::Http2, Api::Grpc, Api::Channel, Api::ZooKeeper] {
-        let (name, value) = (format!("stalled writers over {api:?}"), text(LARGE_BYTES));
+        let name = format!("stalled writers over {api:?}");
+        let value = text(LARGE_BYTES);
         let server = start(128, "--read-timeout-ms 300000");
-        let (stage, rest) = (Stage::new(&server, None).await, server.rest());
+        let stage = Stage::new(&server, None).await;
+        let rest = server.rest();
         let mut writers = stage.peers(2, &[api, Api::Gateway], Link::Fast).await;
         let _stalled = stage.spawn_writers(TOO_MANY, &[api], Link::Stalling).await;
         wait_for_shortage(&rest).await;
@@ -90,9 +95,11 @@ async fn strict_stalled_writers_are_closed_for_those_that_wait() {
 
 #[tokio::test]
 async fn strict_tenant_that_holds_all_room_delays_no_other_and_is_named() {
-    let (files, value) = (AuthFiles::create(), text(LARGE_BYTES));
+    let files = AuthFiles::create();
+    let value = text(LARGE_BYTES);
     let (server, operator, [shop, bank]) = start_with_tenants(128, &files).await;
-    let (shop, bank) = (Stage::new(&server, Some(shop)).await, Stage::new(&server, Some(bank)).await);
+    let shop = Stage::new(&server, Some(shop)).await;
+    let bank = Stage::new(&server, Some(bank)).await;
     let rest = server.rest().with_token(&operator);
     let _crawling = shop.spawn_writers(2 * TOO_MANY, Api::ALL, CRAWLING).await;
     wait_for_status(&server, Some(&operator), &["messages of shop", "largest holders", " of shop: "]).await;
@@ -122,7 +129,8 @@ async fn session_outlives_its_timeout_while_its_keep_alive_is_behind_a_waiting_w
     let mut items = items.skip_while(|it| ready(matches!(it.item, Some(channel_item::Item::Session(_)))));
     let mut reply = async || result_of(wait::on("a reply", items.next()).await.unwrap()).unwrap();
     reply().await;
-    let (path, data) = ("/large".into(), Some(text(LARGE_BYTES)));
+    let path = "/large".into();
+    let data = Some(text(LARGE_BYTES));
     send(2, Operation::SetData(v1::SetDataRequest { path, data, ..Default::default() }));
     send(3, Operation::KeepAlive(v1::KeepAliveRequest::default()));
     timeout(TIMEOUT * 5 / 4, reply()).await.expect_err("the write waits");
@@ -150,11 +158,14 @@ async fn library_keeps_its_session_while_its_write_waits() {
 
 #[tokio::test]
 async fn small_writes_at_a_gateway_pass_large_ones_that_wait_for_room() {
-    let (server, value) = (start(128, ""), text(LARGE_BYTES));
-    let (stage, rest) = (Stage::new(&server, None).await, server.rest());
+    let server = start(128, "");
+    let value = text(LARGE_BYTES);
+    let stage = Stage::new(&server, None).await;
+    let rest = server.rest();
     let crawling = stage.spawn_writers(TOO_MANY, &[Api::Http1], CRAWLING).await;
     wait_for_shortage(&rest).await;
-    let (gateway, data) = (stage.gateway.rest(), str::from_utf8(&value).unwrap());
+    let gateway = stage.gateway.rest();
+    let data = str::from_utf8(&value).unwrap();
     let multi = format!(r#"{{"operations":[{{"op":"set","path":"/large","data":"{data}"}}]}}"#);
     let multi = gateway.send(Method::POST, "/v1/multi", &[("content-type", "application/json")], multi);
     let mut multi = Box::pin(multi);

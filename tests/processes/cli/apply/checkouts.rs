@@ -170,7 +170,8 @@ fn plan_names_the_acls_that_are_dropped() {
 fn archive_of_git_is_applied_as_its_directory() {
     let it = Project::new();
     let pack = || {
-        let (mut archive, mut header) = (Builder::new(Vec::new()), Header::new_ustar());
+        let mut archive = Builder::new(Vec::new());
+        let mut header = Header::new_ustar();
         header.set_entry_type(EntryType::XGlobalHeader);
         header.set_size(13);
         archive.append_data(&mut header, "pax_global_header", &b"13 comment=1\n"[..]).unwrap();
@@ -230,7 +231,8 @@ fn source_that_git_ignores_is_applied_with_a_warning() {
 #[test]
 fn hard_link_in_an_archive_is_a_copy() {
     let it = Project::new();
-    let (mut archive, mut header) = (Builder::new(Vec::new()), Header::new_ustar());
+    let mut archive = Builder::new(Vec::new());
+    let mut header = Header::new_ustar();
     archive.append_path_with_name(it.write("host", "a").file("host"), "db/host").unwrap();
     header.set_entry_type(EntryType::Link);
     header.set_size(0);

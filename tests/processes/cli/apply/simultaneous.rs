@@ -29,7 +29,8 @@ impl Project {
 
     /// Runs `other` after `held` has read the tree, and before it writes.
     fn interleave(&self, held: &str, other: &str) -> CommandOutput {
-        let (mut command, other) = (self.command(held), self.command(other));
+        let mut command = self.command(held);
+        let other = self.command(other);
         command.env("QUORATE_SERVER", self.relay(move || drop(check(run_to_end(other, b""), 0, ""))));
         run_to_end(command, b"")
     }
@@ -51,7 +52,9 @@ async fn overtaken_run_starts_again_before_it_writes() {
             assert_eq!(it.zxid().await, zxid + 2);
             it.client.set("/app/db/host", "old").await.unwrap();
         };
-        let (owner, guest, nested) = (" --to /app --password-file owner", " --to /app", "/db --to /app/db");
+        let owner = " --to /app --password-file owner";
+        let guest = " --to /app";
+        let nested = "/db --to /app/db";
         overtake(owner, nested).await;
         it.restrict("/app/db", OWNED);
         for (held, other) in [(owner, owner), (owner, guest), (guest, owner), (guest, guest), (nested, owner)] {
@@ -131,7 +134,8 @@ fn transaction_without_room_for_the_data_of_the_top_still_checks_it() {
     }
     it.run("apply b --to /app", 0, "");
     (0..4).fold(&it, |it, number| it.write(&format!("a/large{number}"), vec![1; 900_000]));
-    let (mut other, mut sent) = (Some(it.write("b/two", "x").command("apply b --to /app")), 0);
+    let mut other = Some(it.write("b/two", "x").command("apply b --to /app"));
+    let mut sent = 0;
     // The other run comes after the full version check was refused.
     let relay = it.relay_each(move || {
         sent += 1;
@@ -145,7 +149,8 @@ fn transaction_without_room_for_the_data_of_the_top_still_checks_it() {
 #[test]
 fn run_that_stops_before_its_write_blocks_no_other() {
     let it = Project::with_commits(0);
-    let ((arrived, arrival), (_release, released)) = (mpsc::channel(), mpsc::channel::<()>());
+    let (arrived, arrival) = mpsc::channel();
+    let (_release, released) = mpsc::channel::<()>();
     let relay = it.relay(move || {
         arrived.send(()).unwrap();
         released.recv().unwrap_err();

@@ -154,7 +154,8 @@ fn removed_reader_does_not_come_back_with_the_znodes() {
 #[test]
 fn lost_access_stays_lost_if_parents_were_deleted_or_znodes_were_created_again() {
     let Shop { ann, bob, .. } = &Shop::start();
-    let (own, shared) = ("jwt:local/ann:cdrwa", "jwt:local/ann:cdrwa,jwt:local/bob:r");
+    let own = "jwt:local/ann:cdrwa";
+    let shared = "jwt:local/ann:cdrwa,jwt:local/bob:r";
     let cases = [
         (shared, format!("setAcl TOP {own}; delete TOP")),
         (shared, format!("delete TOP; create TOP x {own}")),

@@ -28,7 +28,8 @@ impl Consumer {
     }
 
     fn report(&self, health: &Health) {
-        let (this, mut states) = (self.clone(), health.states());
+        let this = self.clone();
+        let mut states = health.states();
         states.mark_changed();
         tokio::spawn(async move {
             while states.changed().await.is_ok() {

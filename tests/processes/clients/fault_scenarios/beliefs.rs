@@ -42,7 +42,8 @@ impl Belief {
     }
 
     fn set_stale(&mut self, reason: Option<&str>) {
-        (self.is_current, self.reason) = (reason.is_none(), reason.unwrap_or_default().to_owned());
+        self.is_current = reason.is_none();
+        self.reason = reason.unwrap_or_default().to_owned();
         self.reported_at = Some(Instant::now());
         self.has_worked |= self.is_current;
         self.was_alarmed |= !self.is_current;
@@ -51,7 +52,8 @@ impl Belief {
     pub(super) fn on_line_of_library(&mut self, line: &Value) {
         match line.as_str() {
             Some(log) if log.contains(&self.path) && log.contains("not current") => {
-                (self.was_alarmed, self.reason) = (true, log.to_owned());
+                self.was_alarmed = true;
+                self.reason = log.to_owned();
                 self.message += log;
             }
             Some(log) if log.contains(&self.path) && log.contains("invalid") => self.message += log,

@@ -47,7 +47,8 @@ impl Example {
     }
 
     async fn change(&self, stage: &Stage) {
-        let (client, top) = (&stage.operator, &self.top);
+        let client = &stage.operator;
+        let top = &self.top;
         match self.change {
             Deletion => _ = client.delete(format!("{top}/a")).await.unwrap(),
             GainedChild => _ = client.set_acl(format!("{top}/hidden"), only("reader")).await.unwrap(),

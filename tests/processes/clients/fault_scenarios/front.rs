@@ -59,9 +59,11 @@ pub(super) struct Traffic {
 impl Front {
     pub(super) async fn start() -> Front {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let (address, (mode, modes)) = (listener.local_addr().unwrap().to_string(), watch::channel(Mode::Down));
+        let address = listener.local_addr().unwrap().to_string();
+        let (mode, modes) = watch::channel(Mode::Down);
         let authority = CertificateAuthority::new();
-        let (trusted, untrusted) = (acceptor(&authority), acceptor(&CertificateAuthority::new()));
+        let trusted = acceptor(&authority);
+        let untrusted = acceptor(&CertificateAuthority::new());
         let front = Front { address, mode, authority, traffic: Arc::default() };
         let traffic = Arc::clone(&front.traffic);
         tokio::spawn(async move {
@@ -77,7 +79,8 @@ impl Front {
 
 fn acceptor(authority: &CertificateAuthority) -> TlsAcceptor {
     let files = authority.issue("127.0.0.1");
-    let (cert, key) = (PemObject::from_pem_file(files.cert).unwrap(), PemObject::from_pem_file(files.key).unwrap());
+    let cert = PemObject::from_pem_file(files.cert).unwrap();
+    let key = PemObject::from_pem_file(files.key).unwrap();
     let mut config = tls_server().with_no_client_auth().with_single_cert(vec![cert], key).unwrap();
     config.alpn_protocols = vec![b"h2".to_vec()];
     TlsAcceptor::from(Arc::new(config))

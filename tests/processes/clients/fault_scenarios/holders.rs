@@ -148,13 +148,16 @@ async fn holders_on_hosts_keep_their_locks_behind_each_file_for_proxies() {
         Proxy::download();
     }
     let Some(file) = enter_own_network(files, 3) else { return };
-    let (wan, authority) = (Wan::new(3, Link::LAN), CertificateAuthority::new());
+    let wan = Wan::new(3, Link::LAN);
+    let authority = CertificateAuthority::new();
     let [own, internal] = ["127.0.0.1", "quorate.internal"].map(|host| authority.issue(host));
     fs::write(authority.dir().join("proxy.pem"), [own.cert, own.key].map(|file| fs::read(file).unwrap()).concat())
         .unwrap();
     let members = [1, 2, 3].map(|id| format!("{id}={}:7182", Wan::address(id))).join(",");
     let mut servers = [1, 2, 3].map(|id| {
-        let (host, cert, key) = (Wan::address(id), internal.cert.display(), internal.key.display());
+        let host = Wan::address(id);
+        let cert = internal.cert.display();
+        let key = internal.key.display();
         let addresses = format!("--server-id={id} --member={members} --http {host}:7180 --grpc {host}:7181 --insecure");
         let arguments =
             addresses.split(' ').map(str::to_owned).chain([format!("--tls-cert={cert}"), format!("--tls-key={key}")]);

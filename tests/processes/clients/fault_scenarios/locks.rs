@@ -37,7 +37,8 @@ impl Stage {
 
     pub(super) async fn queue_for_locks(&mut self) {
         for contender in self.create_locks().await {
-            let (path, length) = (contender.path.clone(), 1 + u32::from(is_waiter(&contender)));
+            let path = contender.path.clone();
+            let length = 1 + u32::from(is_waiter(&contender));
             self.beliefs.all.push(contender);
             self.consume(self.beliefs.all.len() - 1);
             self.wait_for_queue(&path, length).await;
@@ -85,7 +86,8 @@ async fn contenders_outlast_a_route_that_is_lost_right_after_they_have_joined() 
     for (role, request, pattern) in requests {
         stage.title = format!("a route that is lost before a {role} has {request}");
         stage.change_truth().await;
-        let (pattern, stalled) = (format!("(?s-u)/{}-([a-z]+)-{role}{pattern}", stage.truth), Arc::default());
+        let pattern = format!("(?s-u)/{}-([a-z]+)-{role}{pattern}", stage.truth);
+        let stalled = Arc::default();
         stage.set_front(Mode::PassUntil(server.clone(), Regex::new(&pattern).unwrap(), Arc::clone(&stalled)));
         stage.beliefs.all = stage.create_locks().await.into_iter().filter(|it| it.path.ends_with(role)).collect();
         stage.start_consumers();

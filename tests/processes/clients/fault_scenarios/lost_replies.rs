@@ -21,7 +21,8 @@ async fn start_relay(server: String, mut is_over: watch::Receiver<bool>) -> Stri
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     tokio::spawn(async move {
-        let (connect, mut connections) = (|| TcpStream::connect(server.clone()), JoinSet::new());
+        let connect = || TcpStream::connect(server.clone());
+        let mut connections = JoinSet::new();
         let held = loop {
             tokio::select! {
                 Ok((client, _)) = listener.accept() => {
@@ -41,7 +42,8 @@ async fn start_relay(server: String, mut is_over: watch::Receiver<bool>) -> Stri
 }
 
 async fn pass_until_job(mut client: TcpStream, mut server: TcpStream) -> Option<[TcpStream; 2]> {
-    let ((mut from_client, mut to_client), (mut from_server, mut to_server)) = (client.split(), server.split());
+    let (mut from_client, mut to_client) = client.split();
+    let (mut from_server, mut to_server) = server.split();
     let requests = async {
         let mut sent = Vec::new();
         while !sent.windows(JOB.len()).any(|part| part == JOB.as_bytes()) {
@@ -60,14 +62,16 @@ async fn pass_until_job(mut client: TcpStream, mut server: TcpStream) -> Option<
 
 #[tokio::test]
 async fn strict_write_whose_result_is_evicted_is_not_applied_again() {
-    let (server, is_over) = (Server::start(), watch::Sender::new(false));
+    let server = Server::start();
+    let is_over = watch::Sender::new(false);
     let connect = |address: &str| Client::builder().addresses([address]).request_timeout(WAIT_MAX).build();
     let relay = || start_relay(server.address("grpc").to_owned(), is_over.subscribe());
     let observer = connect(server.address("grpc"));
     observer.create("/jobs", "").await.unwrap();
     let jobs = async || observer.get("/jobs").await.unwrap().stat.num_children;
 
-    let (libraries, (lines, mut replies)) = (["python", "go", "typescript", "java"], mpsc::unbounded_channel());
+    let libraries = ["python", "go", "typescript", "java"];
+    let (lines, mut replies) = mpsc::unbounded_channel();
     let mut programs = Vec::new();
     for (index, name) in libraries.into_iter().enumerate() {
         let mut command =

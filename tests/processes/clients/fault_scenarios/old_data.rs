@@ -8,7 +8,8 @@ use super::stage::Stage;
 
 #[tokio::test]
 async fn copies_start_from_one_server_or_from_a_file_but_not_from_an_empty_member() {
-    let (mut stage, outage) = (Stage::start(0).await, NoQuorum { seconds: 15 });
+    let mut stage = Stage::start(0).await;
+    let outage = NoQuorum { seconds: 15 };
     let saving = format!("watch /app/cache --state-file {} --exec -- cat", stage.file("state").display());
     stage.has_start_options = true;
     stage.start_programs().await;
@@ -51,7 +52,8 @@ async fn copies_start_from_one_server_or_from_a_file_but_not_from_an_empty_membe
     stage.run(&["protect", "/secret"]);
     stage.beliefs.all.retain(|it| it.kind == "cache" && it.owner != "command");
     for index in 0..stage.beliefs.all.len() {
-        (stage.beliefs.all[index].path, stage.beliefs.all[index].has_worked) = ("/secret".to_owned(), false);
+        stage.beliefs.all[index].path = "/secret".to_owned();
+        stage.beliefs.all[index].has_worked = false;
         stage.consume(index);
     }
     stage.beliefs.wait("access to be required", |it| it.has_ended && it.reason == "NO_AUTH").await;

@@ -63,7 +63,8 @@ impl Stage {
     }
 
     pub(super) async fn start_with(instances: usize, options: EnsembleOptions) -> Stage {
-        let (issuer, signer) = (Issuer::new(&[]), Issuer::new(&[]));
+        let issuer = Issuer::new(&[]);
+        let signer = Issuer::new(&[]);
         issuer.publish_key_of(&signer);
         fs::write(issuer.auth_file().with_file_name("root.pub"), issuer.public_key_pem()).unwrap();
         permit(&issuer, &Stage::SCOPES);
@@ -76,8 +77,10 @@ impl Stage {
             let data = if name == "/leader" { "" } else { "0" };
             operator.create(format!("/app{name}"), data).await.unwrap();
         }
-        let ((lines, incoming), front) = (unbounded_channel(), Front::start().await);
-        let (title, beliefs) = ("Start".to_owned(), Beliefs { all: Vec::new(), lines: incoming });
+        let (lines, incoming) = unbounded_channel();
+        let front = Front::start().await;
+        let title = "Start".to_owned();
+        let beliefs = Beliefs { all: Vec::new(), lines: incoming };
         let sources = Vec::new();
         let warm_up_front = Front::start().await;
         warm_up_front.mode.send_replace(Mode::NoRoute(Arc::default()));
@@ -170,9 +173,12 @@ impl Stage {
     }
 
     pub(super) fn consume(&mut self, index: usize) {
-        let (token_file, belief) = (self.file("token"), &mut self.beliefs.all[index]);
+        let token_file = self.file("token");
+        let belief = &mut self.beliefs.all[index];
         belief.has_ended = false;
-        let (source, kind, path) = (belief.source, belief.kind, belief.path.clone());
+        let source = belief.source;
+        let kind = belief.kind;
+        let path = belief.path.clone();
         let reporter = Reporter { source, kind, path, lines: self.lines.clone() };
         match &mut self.sources[source] {
             Source::Library(program) => program.send(&json!({"op": "consume", "kind": kind, "path": belief.path})),
@@ -193,7 +199,8 @@ impl Stage {
 
     /// Starts the consumers again that may end, and have done so.
     pub(super) async fn all_show_the_truth(&mut self) {
-        let (what, truth) = (format!("{} after {}", self.truth, self.title), self.truth.to_string());
+        let what = format!("{} after {}", self.truth, self.title);
+        let truth = self.truth.to_string();
         let is_done = |it: &Belief| {
             it.is_lock() || it.has_ended || it.is_current && (it.kind == "registration" || it.shows == truth)
         };
@@ -215,7 +222,8 @@ impl Stage {
 
     pub(super) async fn change_truth(&mut self) {
         self.truth += 1;
-        let (client, text) = (&self.operator, self.truth.to_string());
+        let client = &self.operator;
+        let text = self.truth.to_string();
         let leader = |number: u64| format!("/app/leader/_c_a-lock-{number:010}");
         let change = client
             .multi()

@@ -28,7 +28,8 @@ impl Workers {
     pub(super) const SOURCES: usize = PROGRAMS.len() + 1;
 
     pub(super) async fn start(addresses: &[&str], ca: Option<&Path>) -> Workers {
-        let ((lines, mut incoming), mut programs) = (unbounded_channel(), Vec::new());
+        let (lines, mut incoming) = unbounded_channel();
+        let mut programs = Vec::new();
         for (source, (name, options)) in PROGRAMS.into_iter().enumerate() {
             let mut command = Command::new(format!("{}/../../clients/{name}/contender", env!("CARGO_MANIFEST_DIR")));
             command.args(options).arg(addresses.join(",")).envs(ca.map(|ca| ("CA_FILE", ca)));

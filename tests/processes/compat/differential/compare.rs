@@ -75,9 +75,11 @@ impl Comparison {
         let mut comparison =
             Comparison { compared: 0, outcomes: Vec::new(), known: [0; KNOWN.len()], first_difference: None };
         for step in 0..steps.len() {
-            let (zookeeper, quorate) = (&zookeeper[step], &quorate[step]);
+            let zookeeper = &zookeeper[step];
+            let quorate = &quorate[step];
             for index in 0..zookeeper.len().max(quorate.len()) {
-                let (zookeeper, quorate) = (zookeeper.get(index), quorate.get(index));
+                let zookeeper = zookeeper.get(index);
+                let quorate = quorate.get(index);
                 comparison.compared += 1;
                 comparison.outcomes.extend(zookeeper.and_then(Observation::outcome));
                 let Some(field) = differing_field(zookeeper, quorate, &mut zxids) else { continue };
@@ -110,7 +112,8 @@ fn differing_field(
     if zookeeper.client != quorate.client || zookeeper.kind.name() != quorate.kind.name() {
         return Some(String::new());
     }
-    let (zookeeper, quorate) = (&zookeeper.fields, &quorate.fields);
+    let zookeeper = &zookeeper.fields;
+    let quorate = &quorate.fields;
     for (expected, actual) in zookeeper.iter().zip(quorate) {
         let is_same = match (&expected.value, &actual.value) {
             (Value::Zxid(expected), Value::Zxid(actual)) => zxids.add(*expected, *actual),

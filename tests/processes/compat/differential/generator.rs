@@ -127,7 +127,8 @@ impl Generator {
     pub(super) fn sequence(seed: u64) -> Vec<Step> {
         let mut rng = Rng::new(seed);
         let invalid_ppm = [0, 30_000, 150_000][rng.below(3) as usize];
-        let (has_quota, has_acls) = (rng.chance(100_000), rng.chance(400_000));
+        let has_quota = rng.chance(100_000);
+        let has_acls = rng.chance(400_000);
         let mut generator = Generator { rng, invalid_ppm, has_quota, has_acls };
         let count = 2 + generator.rng.below(STEPS_MAX) as usize;
         let mut steps = vec![generator.first_step()];
@@ -143,7 +144,9 @@ impl Generator {
         let mut requests = Vec::new();
         if self.has_quota {
             for path in QUOTA {
-                let (opcode, path, data) = (OpCode::Create, Text::from(*path), Some(self.pick(LIMITS).as_bytes()));
+                let opcode = OpCode::Create;
+                let path = Text::from(*path);
+                let data = Some(self.pick(LIMITS).as_bytes());
                 let create = Create { opcode, path, data, acl: Some(vec![OPEN_ACL]), flags: PERSISTENT, ttl_ms: 0 };
                 requests.push(RawRequest::new(&Request::Create(create)));
             }
@@ -290,7 +293,8 @@ impl Generator {
     }
 
     fn random_read(&mut self) -> Request<'static> {
-        let (path, watch) = (self.random_path(), self.rng.coin());
+        let path = self.random_path();
+        let watch = self.rng.coin();
         match self.rng.below(5) {
             0 => Request::Exists { path, watch },
             1..3 => Request::GetData { path, watch },
@@ -337,7 +341,11 @@ impl Generator {
             let count = self.rng.below(4);
             (0..count).map(|_| Text::from(*self.pick(PATHS))).collect::<Vec<Text<'static>>>()
         };
-        let (data, exist, child, persistent, recursive) = (paths(), paths(), paths(), paths(), paths());
+        let data = paths();
+        let exist = paths();
+        let child = paths();
+        let persistent = paths();
+        let recursive = paths();
         let relative_zxid = Zxid(*self.pick(&[LAST_SEEN, LAST_SEEN, LAST_SEEN, LAST_SEEN, 0]));
         let persistent = self.rng.coin().then_some([persistent, recursive]);
         RawRequest::new(&Request::SetWatches(SetWatches { relative_zxid, data, exist, child, persistent }))

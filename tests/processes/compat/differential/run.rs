@@ -134,7 +134,8 @@ impl Run {
     async fn connect_client(&mut self, client: usize, timeout_ms: i32, observations: &mut Vec<Observation>) {
         for _ in 0..ATTEMPTS {
             let Client { connection: None, session, last_seen, .. } = &self.clients[client] else { return };
-            let (session, last_seen) = (*session, *last_seen);
+            let session = *session;
+            let last_seen = *last_seen;
             let (session_id, password) = session.unwrap_or_default();
             let request = ConnectRequest {
                 last_zxid_seen: Zxid(last_seen),

@@ -62,7 +62,8 @@ async fn java_clients_have_the_names_that_zookeeper_gives_them() {
         ),
     ];
     for (index, (properties, names)) in settings.into_iter().enumerate() {
-        let (zookeeper, quorate) = (realm.zookeeper(&index.to_string(), properties).await, realm.quorate(properties));
+        let zookeeper = realm.zookeeper(&index.to_string(), properties).await;
+        let quorate = realm.quorate(properties);
         let sections = ["Client", "Cache", "OtherRealm", "Super", "None"];
         let expected = log_in_with_java(&realm, &at(HOST, &zookeeper.address().to_string()), &[], &sections).await;
         for name in names {
@@ -95,7 +96,8 @@ async fn java_client_logs_in_over_tls_where_a_login_is_required() {
         &format!("ssl.trustStore.location={}", authority.ca().display()),
         "server.principal=zookeeper/zk1.example.com@EXAMPLE.COM",
     ];
-    let (address, user) = (server.address("zookeeper_tls"), "kafka/broker.example.com@EXAMPLE.COM");
+    let address = server.address("zookeeper_tls");
+    let user = "kafka/broker.example.com@EXAMPLE.COM";
     let output = log_in_with_java(&realm, address, &properties, &["Client", "None"]).await;
     assert_contains(&output, &["login: SaslAuthenticated", user, "read: 1", "read: SESSIONCLOSEDREQUIRESASLAUTH"]);
     assert_contains(&realm.zkcli(address, &properties, "whoami").await, &[user]);

@@ -57,7 +57,8 @@ async fn zookeeper_with_kerberos_is_followed_and_taken_over() {
         options.arguments.extend(arguments.split(' ').chain(further.split_whitespace()).map(str::to_owned));
         Server::start_with(options)
     };
-    let (login, principal) = (realm.path("jaas.conf"), "--follow-zookeeper-principal zkquorum/_HOST");
+    let login = realm.path("jaas.conf");
+    let principal = "--follow-zookeeper-principal zkquorum/_HOST";
     let elsewhere = realm.read("jaas.conf").replace("learner/127.0.0.1", "learner/elsewhere");
     wait_for_status(&start(&login, ""), "zkquorum/localhost@EXAMPLE.COM not found").await;
     wait_for_status(&start(&realm.write("elsewhere.conf", &elsewhere), principal), "needs a host of its lines").await;

@@ -200,7 +200,8 @@ impl Realm {
 async fn run_inside() {
     let built = Command::new(source("build")).arg(tools()).output().await.unwrap();
     assert!(built.status.success(), "{}", String::from_utf8_lossy(&built.stderr));
-    let (dir, mut command) = (tempfile::tempdir().unwrap(), Command::from(test_in_own_network()));
+    let dir = tempfile::tempdir().unwrap();
+    let mut command = Command::from(test_in_own_network());
     command.env(INSIDE, dir.path()).env("KRB5RCACHEDIR", dir.path());
     command.env("KRB5_CONFIG", dir.path().join("krb5.conf")).env("KRB5CCNAME", dir.path().join("cache"));
     let output = command.kill_on_drop(true).output().await.unwrap();

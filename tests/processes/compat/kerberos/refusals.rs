@@ -46,7 +46,8 @@ async fn check_refusal(server: &Server, ticket: &[u8], parts: &[&str]) {
 async fn wrong_tickets_are_refused_with_their_cause() {
     let Some(realm) = Realm::enter().await else { return };
     realm.kinit("alice").await;
-    let (server, ticket) = (realm.quorate(&[]), begin(HOST).1);
+    let server = realm.quorate(&[]);
+    let ticket = begin(HOST).1;
     send(&mut connect(&server).await, &ticket).await.unwrap();
     check_refusal(&server, &ticket, &["Request is a replay", "use TLS"]).await;
 
@@ -84,7 +85,8 @@ async fn right_key_is_accepted_under_any_version_but_only_for_the_servers_princi
         realm.administer(&format!("modprinc -kvno 7 zookeeper/{host}")).await;
     }
     realm.kinit("alice").await;
-    let (server, ticket) = (realm.quorate(&[]), begin(HOST).1);
+    let server = realm.quorate(&[]);
+    let ticket = begin(HOST).1;
     send(&mut connect(&server).await, &ticket).await.unwrap();
     assert_eq!(send(&mut connect(&server).await, &ticket).await, Err(AUTH_FAILED), "a replay");
     assert_eq!(send(&mut connect(&server).await, &begin("zk2.example.com").1).await, Err(AUTH_FAILED));
@@ -116,7 +118,8 @@ async fn only_a_complete_and_unchanged_exchange_logs_in() {
     // After this many tokens, the client sends a damaged one, or a request.
     let cases = damages.into_iter().map(|(sent, damage)| (sent, Some(damage)));
     for (sent, damage) in cases.chain((0..=3).map(|sent| (sent, None))) {
-        let (mut connection, (mut client, mut token)) = (connect(&server).await, begin(HOST));
+        let mut connection = connect(&server).await;
+        let (mut client, mut token) = begin(HOST);
         for _ in 0..sent {
             token = client.handle(&send(&mut connection, &token).await.unwrap()).unwrap().unwrap_or_default();
         }
@@ -140,7 +143,8 @@ async fn server_starts_without_what_kerberos_needs_and_uses_it_once_it_is_there(
     let maps = std::fs::read_to_string("/proc/self/maps").unwrap();
     let library = maps.split_whitespace().find(|word| word.contains("/libgssapi_krb5.so")).unwrap();
     run(Command::new("mount").args(["--bind", "/dev/null", library]), Stdio::null()).await;
-    let (keytab, saved) = (realm.path("zookeeper.keytab"), realm.path("saved.keytab"));
+    let keytab = realm.path("zookeeper.keytab");
+    let saved = realm.path("saved.keytab");
     std::fs::rename(&keytab, &saved).unwrap();
     let mut options = realm.options(&["sasl.serverconfig=AnyPrincipalOrPassword"]);
     options.environment.push(("KRB5RCACHEDIR".to_owned(), realm.path("replays")));
@@ -165,9 +169,11 @@ async fn server_starts_without_what_kerberos_needs_and_uses_it_once_it_is_there(
 async fn full_disk_and_hanging_keytab_affect_only_logins() {
     let Some(realm) = Realm::enter().await else { return };
     realm.kinit("alice").await;
-    let (disk, mut options) = (SmallDisk::mount(1 << 20), realm.options(&[]));
+    let disk = SmallDisk::mount(1 << 20);
+    let mut options = realm.options(&[]);
     options.environment.push(("KRB5RCACHEDIR".to_owned(), disk.path().display().to_string()));
-    let (mut server, ballast) = (Server::start_with(options), disk.path().join("ballast"));
+    let mut server = Server::start_with(options);
+    let ballast = disk.path().join("ballast");
     std::fs::write(&ballast, vec![0; 2 << 20]).unwrap_err();
     check_refusal(&server, &begin(HOST).1, &["No space left", "KRB5RCACHEDIR"]).await;
     std::fs::remove_file(ballast).unwrap();

@@ -8,7 +8,8 @@ use super::realm::{Realm, assert_contains, at};
 async fn zkcli_logs_in_to_quorate_and_to_zookeeper() {
     let Some(realm) = Realm::enter().await else { return };
     realm.kinit("super").await;
-    let (zookeeper, quorate) = (realm.zookeeper("zookeeper", &[]).await, realm.quorate(&[]));
+    let zookeeper = realm.zookeeper("zookeeper", &[]).await;
+    let quorate = realm.quorate(&[]);
     for address in [&zookeeper.address().to_string(), quorate.address("zookeeper")] {
         for (host, section, user) in [
             ("zk1.example.com", "Client", "kafka/broker.example.com@EXAMPLE.COM"),
@@ -37,7 +38,8 @@ async fn zkcli_logs_in_to_quorate_and_to_zookeeper() {
 #[tokio::test]
 async fn zkcli_says_why_it_continues_without_a_login() {
     let Some(mut realm) = Realm::enter().await else { return };
-    let (server, without_sasl) = (realm.quorate(&[]), Server::start());
+    let server = realm.quorate(&[]);
+    let without_sasl = Server::start();
     let address = at("alias.example.com", server.address("zookeeper"));
     let check = async |realm: &Realm, address: &str, properties: &[&str], parts: &[&str]| {
         let output = realm.zkcli(address, properties, "ls /").await;

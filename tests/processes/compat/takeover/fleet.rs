@@ -54,7 +54,8 @@ pub(super) fn join(addresses: impl IntoIterator<Item = SocketAddr>) -> String {
 
 impl Unfollowed {
     pub(super) async fn start(version: Option<&'static str>, mut options: ZooKeeperOptions) -> Unfollowed {
-        let (installation, home) = (installation(version), tempfile::tempdir().unwrap());
+        let installation = installation(version);
+        let home = tempfile::tempdir().unwrap();
         options.java_arguments.splice(0..0, JAVA_OPTIONS.map(str::to_owned));
         let zookeeper = ZooKeeper::start_ensemble(&installation, home.path(), 3, &options).await;
         Unfollowed { installation, zookeeper, version, home }

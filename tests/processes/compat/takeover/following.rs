@@ -358,7 +358,8 @@ async fn ip_acls_are_named_until_the_clients_are_relayed() {
 
 #[tokio::test]
 async fn server_with_a_mistyped_relay_is_not_ready() {
-    let (other, own) = (Server::start(), free_address());
+    let other = Server::start();
+    let own = free_address();
     for (target, expected) in [
         (free_address().to_string(), "does not listen: start ZooKeeper there, or correct relay_zookeeper"),
         // A name that the check of the settings does not know.
@@ -393,8 +394,8 @@ async fn follow_with_tls_and_sasl(version: Option<&'static str>) {
     };
     let store =
         write("store.pem", &[&files.key, &files.cert].map(|file| std::fs::read_to_string(file).unwrap()).concat());
-    let (login, wrong_login) =
-        (write("jaas.conf", JAAS), write("wrong.conf", &JAAS.replace("password=\"", "password=\"not-")));
+    let login = write("jaas.conf", JAAS);
+    let wrong_login = write("wrong.conf", &JAAS.replace("password=\"", "password=\"not-"));
     let [ca, cert, key] = [&authority.ca(), &files.cert, &files.key].map(|file| file.display().to_string());
     let mut settings = split(
         "sslQuorum=true quorum.auth.enableSasl=true quorum.auth.learnerRequireSasl=true \

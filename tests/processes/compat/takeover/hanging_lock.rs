@@ -22,7 +22,8 @@ use crate::compat::proxy::BreakableProxy;
 #[tokio::test]
 #[ignore = "needs four servers of ZooKeeper: tests/run --long takeovers"]
 async fn locks_wait_for_their_own_znodes_without_quorate() {
-    let (installation, home) = (installation(None), tempfile::tempdir().unwrap());
+    let installation = installation(None);
+    let home = tempfile::tempdir().unwrap();
     let settings = ["syncLimit=60", "preAllocSize=64", "4lw.commands.whitelist=*"].map(str::to_owned).into();
     let options = ZooKeeperOptions { settings, ..ZooKeeperOptions::default() };
     // Of four servers, two can serve the client while the other two delay each commit, as slow disks would.
@@ -32,11 +33,14 @@ async fn locks_wait_for_their_own_znodes_without_quorate() {
         servers[0].leads().await
     })
     .await;
-    let (leader, follower, slow) = (&servers[0], &servers[1], &servers[2..]);
+    let leader = &servers[0];
+    let follower = &servers[1];
+    let slow = &servers[2..];
     let proxies = [BreakableProxy::to(leader.address()).await, BreakableProxy::to(follower.address()).await];
     Session::open(leader.address()).await.call(create("/lock", None, PERSISTENT)).await;
 
-    let (mut curator, mut kazoo) = (java(&installation), Command::new(source("../kazoo/run")));
+    let mut curator = java(&installation);
+    let mut kazoo = Command::new(source("../kazoo/run"));
     curator.arg(source("../takeover/Contender.java"));
     kazoo.arg("python").arg(source("../takeover/contender.py"));
     for (mut program, marker) in [(curator, "-lock-"), (kazoo, "__lock__")] {
@@ -80,7 +84,8 @@ fn proposals(server: &ZooKeeper, text: &str) -> usize {
 }
 
 async fn ask(server: &ZooKeeper, word: &str) -> String {
-    let (mut stream, mut answer) = (TcpStream::connect(server.address()).await.unwrap(), String::new());
+    let mut stream = TcpStream::connect(server.address()).await.unwrap();
+    let mut answer = String::new();
     stream.write_all(word.as_bytes()).await.unwrap();
     stream.read_to_string(&mut answer).await.unwrap();
     answer

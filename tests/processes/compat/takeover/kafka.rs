@@ -18,8 +18,10 @@ use crate::compat::clients::{java, source};
 async fn kafka_only_reconnects() {
     let installation = Installation::of_kafka(Path::new(env!("CARGO_TARGET_TMPDIR"))).unwrap();
     let mut fleet = Fleet::start(FleetOptions::default()).await;
-    let (home, address) = (tempfile::tempdir().unwrap(), free_address());
-    let (settings, log) = (home.path().join("server.properties"), home.path().join("log"));
+    let home = tempfile::tempdir().unwrap();
+    let address = free_address();
+    let settings = home.path().join("server.properties");
+    let log = home.path().join("log");
     let text = format!(
         "broker.id=1\nlisteners=PLAINTEXT://{address}\nlog.dirs={}\nzookeeper.connect={}/kafka\n\
          zookeeper.session.timeout.ms=40000\noffsets.topic.replication.factor=1\n",
@@ -38,7 +40,8 @@ async fn kafka_only_reconnects() {
         .stdin(Stdio::piped())
         .stdout(Stdio::piped());
     let mut user = user.kill_on_drop(true).spawn().unwrap();
-    let (mut input, mut output) = (user.stdin.take().unwrap(), BufReader::new(user.stdout.take().unwrap()).lines());
+    let mut input = user.stdin.take().unwrap();
+    let mut output = BufReader::new(user.stdout.take().unwrap()).lines();
     // The controller creates a topic only if its watch fires.
     let mut use_topic = async |name: &str| {
         input.write_all(format!("{name}\n").as_bytes()).await.unwrap();

@@ -109,8 +109,10 @@ async fn kill_and_restart(victim: Victim, fleet: &mut Fleet, load: &mut Load) ->
 /// Kills a server while the sentinel is on its way. The takeover may succeed or be aborted.
 async fn kill_while_closing(victim: Victim, fleet: &mut Fleet, load: &mut Load) -> Duration {
     fleet.wait_until_ready().await;
-    let (server, leader) = (find(victim, fleet).await, fleet.zookeeper_leader().await);
-    let (leader, operator) = (fleet.zookeeper[leader].pid(), fleet.quorate.client(&[1, 2, 3]).build());
+    let server = find(victim, fleet).await;
+    let leader = fleet.zookeeper_leader().await;
+    let leader = fleet.zookeeper[leader].pid();
+    let operator = fleet.quorate.client(&[1, 2, 3]).build();
     operator.takeover().await.unwrap();
     let gap = load.gap_during(async {
         // ZooKeeper's leader is paused, so that the phase lasts until the kill.

@@ -78,7 +78,8 @@ impl Load {
         let first_client = self.programs.len() * CLIENTS;
         command.arg(&self.addresses).arg(first_client.to_string()).arg(CLIENTS.to_string());
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
-        let (mut lines, writes) = (BufReader::new(child.stdout.take().unwrap()).lines(), Arc::clone(&self.writes));
+        let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
+        let writes = Arc::clone(&self.writes);
         let reading = tokio::spawn(async move {
             while let Some(line) = lines.next_line().await.unwrap() {
                 writes.lock().unwrap().push(Write::parse(&line));
@@ -96,7 +97,8 @@ impl Load {
         // A failure may reach clients a little later than the test, for example by a connection that is reset.
         tokio::time::sleep(Duration::from_millis(300)).await;
         self.wait_for_writes(now_ns()).await;
-        let (mut last_ns, mut longest_ns) = (BTreeMap::new(), 0);
+        let mut last_ns = BTreeMap::new();
+        let mut longest_ns = 0;
         for write in self.writes.lock().unwrap().iter().filter(|write| write.is_answered) {
             if let Some(before_ns) = last_ns.insert(write.client, write.end_ns).filter(|_| write.end_ns > began_ns) {
                 longest_ns = longest_ns.max(write.end_ns - before_ns);
@@ -150,7 +152,8 @@ impl Write {
     }
 
     fn operation(&self) -> Operation {
-        let (value, expected) = (self.words[2].parse().unwrap(), self.words[3].parse().unwrap());
+        let value = self.words[2].parse().unwrap();
+        let expected = self.words[3].parse().unwrap();
         let seen = |outcome| Answer::Seen { at: self.end_ns, outcome };
         Operation {
             client: self.client,

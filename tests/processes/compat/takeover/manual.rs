@@ -76,7 +76,8 @@ struct Host {
 
 impl Host {
     fn new(index: usize, zookeeper: &[ZooKeeper], peers: &[SocketAddr]) -> Host {
-        let (own, new_port) = (&zookeeper[index], free_address().port());
+        let own = &zookeeper[index];
+        let new_port = free_address().port();
         let dir = own.data_dir().parent().unwrap().to_owned();
         let mut names = vec![
             ("server_id = 1".to_owned(), format!("server_id = {}", index + 1)),
@@ -108,7 +109,8 @@ impl Host {
 
     fn start_quorate(&self) -> Server {
         // Leaves out the addresses of the harness, which would override those in the file.
-        let (dir, grpc) = (self.dir.display(), self.grpc);
+        let dir = self.dir.display();
+        let grpc = self.grpc;
         let script = format!(r#"exec "$0" "${{@:1:5}}" --config {dir}/quorate.toml --grpc {grpc} --http 127.0.0.1:0"#);
         let wrapper = vec!["bash".to_owned(), "-c".to_owned(), script];
         Server::start_with(ServerOptions { wrapper, ..ServerOptions::default() })
@@ -144,7 +146,8 @@ async fn check_rules(session: &mut Session, address: SocketAddr) {
     for _ in 0..70 {
         idle.push(TcpStream::connect(address).await.unwrap());
     }
-    let (mut stream, mut answer) = (TcpStream::connect(address).await.unwrap(), String::new());
+    let mut stream = TcpStream::connect(address).await.unwrap();
+    let mut answer = String::new();
     stream.write_all(b"ruok").await.unwrap();
     stream.read_to_string(&mut answer).await.unwrap();
     assert_eq!(answer, "imok");
@@ -165,9 +168,11 @@ async fn takeover_and_way_back_work_as_printed() {
     let mut way_back = Section::of(include_str!("../../../../docs/zookeeper/takeover.md"), "The way back");
     let settings = ["skipACL=yes", "4lw.commands.whitelist=*"].map(str::to_owned).into();
     let mut alone = Unfollowed::start(None, ZooKeeperOptions { settings, ..ZooKeeperOptions::default() }).await;
-    let (zookeeper, peers) = (&mut alone.zookeeper, [(); 3].map(|()| free_address()));
+    let zookeeper = &mut alone.zookeeper;
+    let peers = [(); 3].map(|()| free_address());
     let hosts = [0, 1, 2].map(|index| Host::new(index, zookeeper, &peers));
-    let (first, address) = (&hosts[..1], zookeeper[0].address());
+    let first = &hosts[..1];
+    let address = zookeeper[0].address();
     let mut session = Session::open(address).await;
     for request in [
         create_with("/read-only", None, PERSISTENT, Acl { perms: 1, ..OPEN_ACL }),

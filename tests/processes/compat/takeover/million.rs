@@ -56,7 +56,8 @@ async fn a_million_znodes_and_5000_sessions_are_taken_over() {
 
     // From ZooKeeper's reply until a follower of Quorate shows the write.
     let leader = fleet.quorate.leader().await;
-    let (reader, mut lags) = (fleet.quorate.client(&[leader % 3 + 1]).build(), Vec::new());
+    let reader = fleet.quorate.client(&[leader % 3 + 1]).build();
+    let mut lags = Vec::new();
     for value in (0..PROBES).map(|number| number.to_string()) {
         sessions[0].call(set("/0", value.as_bytes())).await;
         let acknowledged = Instant::now();

@@ -135,7 +135,8 @@ struct Element {
 /// # Panics
 /// If an element was missing, unknown, or taken twice.
 pub(super) fn check_lists(entries: &[Entry]) -> (u64, u64) {
-    let (mut elements, mut taken) = (BTreeMap::<(&str, &str), Element>::new(), 0);
+    let mut elements = BTreeMap::<(&str, &str), Element>::new();
+    let mut taken = 0;
     // Parents of sequential znodes with unknown names, whose creates had no answer.
     let mut with_unknown_names = HashSet::<&str>::new();
     let mut checked = 0;
@@ -151,7 +152,8 @@ pub(super) fn check_lists(entries: &[Entry]) -> (u64, u64) {
             ) => {
                 let element = elements.entry(split(path)).or_default();
                 assert_eq!(element.created, None, "created twice: {entry:?}");
-                (element.create_started, element.created) = (entry.called, Some(*at));
+                element.create_started = entry.called;
+                element.created = Some(*at);
             }
             (Op::Update(Update::Write(WriteOp::Create { path, .. })), Answer::Unknown)
                 if path.as_str().starts_with(MEMBERS) =>

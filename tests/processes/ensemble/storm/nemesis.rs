@@ -275,7 +275,8 @@ impl Nemesis {
 
     /// Injects a fault of the server's disk or clocks.
     fn inject_machine_fault(&mut self, victim: u8) -> (&'static str, Fault) {
-        let (sync, duration) = (self.random_duration(SYNC_MS), self.random_duration(SUSPENDED_MS));
+        let sync = self.random_duration(SYNC_MS);
+        let duration = self.random_duration(SUSPENDED_MS);
         let offset_ms = self.random.between(WALL_MS.0, WALL_MS.1) as i64;
         let offset_ms = if self.random.between(0, 2) == 0 { offset_ms } else { -offset_ms };
         let server = self.ensemble.server(victim);

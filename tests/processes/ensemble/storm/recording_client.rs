@@ -77,7 +77,8 @@ impl RecordingClient {
     /// Sends a request, and records it. `consistency` applies only to reads.
     async fn execute(&mut self, op: Op, session: Option<&Session>, consistency: Consistency) -> Answer {
         self.request_count += 1;
-        let (called, began) = (self.journal.now(), Instant::now());
+        let called = self.journal.now();
+        let began = Instant::now();
         let (answer, has_failed) = match &mut self.plain {
             // No library repeats these requests, so they may fail even in a rolling restart.
             Some(plain) => match plain.send(&op).await {

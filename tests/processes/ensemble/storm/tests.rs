@@ -76,11 +76,15 @@ impl SampleHistory {
 
     /// Adds an answered request. All reads are linearizable.
     fn add(&mut self, op: Op, zxid: Zxid, reply: Reply) {
-        let (called, at) = (self.now, self.now + 1);
+        let called = self.now;
+        let at = self.now + 1;
         self.now += 2;
         let answer = Answer::Done { at, zxid, reply };
-        let (began, ended) = (Instant::now(), Instant::now());
-        let (client, session, is_linearizable) = (0, SessionId::NONE, matches!(op, Op::Local(_)));
+        let began = Instant::now();
+        let ended = Instant::now();
+        let client = 0;
+        let session = SessionId::NONE;
+        let is_linearizable = matches!(op, Op::Local(_));
         self.entries.push(Entry {
             client,
             op,
@@ -97,7 +101,8 @@ impl SampleHistory {
     /// A history with all kinds of requests.
     fn complete() -> SampleHistory {
         let mut history = SampleHistory::new();
-        let (register, counter) = (format!("{REGISTER}0"), format!("{COUNTER}0"));
+        let register = format!("{REGISTER}0");
+        let counter = format!("{COUNTER}0");
         history.write(create(&register, "r0".into()));
         history.write(set_data(&register, "r1".into(), Precondition::Version(0)));
         history.read(get(&register));
@@ -279,7 +284,8 @@ fn read_of_a_wrong_state_is_found() {
 #[should_panic(expected = "was acknowledged or seen earlier")]
 fn stale_read_is_found_by_its_zxid() {
     let mut history = SampleHistory::complete();
-    let (register, before) = (format!("{REGISTER}0"), history.zxid);
+    let register = format!("{REGISTER}0");
+    let before = history.zxid;
     history.write(set_data(&register, "r2".into(), Precondition::None));
     history.read(get(&register));
     let last = history.entries.last_mut().unwrap();

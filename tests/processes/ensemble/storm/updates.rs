@@ -193,7 +193,8 @@ async fn updating_storm(name: &'static str, release: &'static str) -> Storm {
 #[ignore = "needs the released programs: tests/run --long updates"]
 async fn upgraded_server_rolls_back_to_its_release_with_the_same_data() {
     for release in RELEASES {
-        let (program, configuration) = (Some(released_program(release).await), Configuration::new());
+        let program = Some(released_program(release).await);
+        let configuration = Configuration::new();
         let start_released = |id: usize| {
             let options = configuration.options(id, &id.to_string(), &[]);
             Server::start_with(ServerOptions { program: program.clone(), ..options })
@@ -226,7 +227,8 @@ async fn locks_and_status_of_an_updated_server_work_with_a_released_leader() {
         ensemble.wait_until_serving(&[follower]).await;
         let [old, new] = [leader, follower].map(|id| Caller::at(ensemble.server(id)));
         assert_eq!(old.acquire(one_call()).await.unwrap_err().code(), tonic::Code::Unimplemented, "{release}");
-        let (held, hold) = (new.acquire(one_call()).await.unwrap(), new.new_hold().await);
+        let held = new.acquire(one_call()).await.unwrap();
+        let hold = new.new_hold().await;
         assert_eq!(failure(new.acquire(attempt(&hold)).await), "LOCK_HELD", "{release}");
         new.release(&held.hold.unwrap()).await.unwrap();
         assert_eq!(failure(new.acquire(attempt(&hold)).await), "LOCK_LOST", "{release}");
@@ -296,7 +298,8 @@ async fn tenants_need_the_last_server_to_be_updated() {
     let files = AuthFiles::create();
     let config = files.dir().join("quorate.toml");
     fs::write(&config, "log = \"info\"\n").unwrap();
-    let (arguments, program) = (vec!["--config".to_owned(), config.display().to_string()], Some(program));
+    let arguments = vec!["--config".to_owned(), config.display().to_string()];
+    let program = Some(program);
     let mut ensemble = Ensemble::start_with(EnsembleOptions { arguments, program, ..EnsembleOptions::default() });
     ensemble.wait_until_serving(&[1, 2, 3]).await;
     // Set only now, since released servers do not start with a setting that they do not know.

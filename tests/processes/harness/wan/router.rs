@@ -58,7 +58,8 @@ impl Link {
 
     #[must_use]
     pub const fn new(round_trip_ms: u64, mbit_per_second: u32) -> Link {
-        let (round_trip, queue) = (Duration::from_millis(round_trip_ms), Duration::from_millis(100));
+        let round_trip = Duration::from_millis(round_trip_ms);
+        let queue = Duration::from_millis(100);
         Link { round_trip, kbit_per_second: 1_000 * mbit_per_second, queue, loss: 0.0, mtu: PACKET_BYTES_MAX }
     }
 
@@ -78,7 +79,9 @@ impl Router {
         let input = Socket::new(Domain::PACKET, Type::DGRAM, Some(protocol)).expect("the test may capture packets");
         input.set_recv_buffer_size(RECEIVE_BUFFER_BYTES).expect("the buffer can be set");
         // Classic BPF. It keeps packets for clients out of the buffer, by the third byte of their destination.
-        let (load_byte, jump_if_equal, keep_bytes) = (0x30, 0x15, 0x06);
+        let load_byte = 0x30;
+        let jump_if_equal = 0x15;
+        let keep_bytes = 0x06;
         let filter = [
             SockFilter::new(load_byte, 0, 0, 18),
             SockFilter::new(jump_if_equal, 0, 1, Wan::address(0).octets()[2].into()),
@@ -88,7 +91,8 @@ impl Router {
         input.attach_filter(&filter).expect("the filter is valid");
         let output = Socket::new(Domain::IPV4, Type::RAW, Some(IPPROTO_RAW.into())).expect("the test may send packets");
         let (sender, receiver) = mpsc::channel();
-        let (receiving, delivering) = (Router(Arc::clone(&router.0)), Router(Arc::clone(&router.0)));
+        let receiving = Router(Arc::clone(&router.0));
+        let delivering = Router(Arc::clone(&router.0));
         thread::spawn(move || receiving.receive(input, &sender));
         thread::spawn(move || delivering.deliver(&receiver, &output));
         router

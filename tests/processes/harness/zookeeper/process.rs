@@ -159,7 +159,8 @@ impl ZooKeeper {
     /// Whether the server answers, and says that it leads.
     pub async fn leads(&self) -> bool {
         let ask = async {
-            let (mut stream, mut answer) = (TcpStream::connect(self.address).await?, String::new());
+            let mut stream = TcpStream::connect(self.address).await?;
+            let mut answer = String::new();
             stream.write_all(b"srvr").await?;
             stream.read_to_string(&mut answer).await?;
             io::Result::Ok(answer.contains("Mode: leader"))

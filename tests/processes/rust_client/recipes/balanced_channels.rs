@@ -29,8 +29,10 @@ impl Instance {
     async fn start(client: &Client) -> Instance {
         // The system could assign the port of an instance that has stopped, but is still listed.
         let incoming = TcpIncoming::bind(free_address()).unwrap().with_nodelay(Some(true));
-        let (address, calls) = (incoming.local_addr().unwrap().to_string(), Arc::new(Notify::new()));
-        let (counted, (stop, stopped)) = (Arc::clone(&calls), oneshot::channel());
+        let address = incoming.local_addr().unwrap().to_string();
+        let calls = Arc::new(Notify::new());
+        let counted = Arc::clone(&calls);
+        let (stop, stopped) = oneshot::channel();
         let count = InterceptorLayer::new(move |request| {
             counted.notify_waiters();
             Ok(request)

@@ -16,10 +16,12 @@ const ROUNDS: usize = 6;
 async fn double_barrier_synchronizes_enter_and_leave_in_every_round() {
     let (ensemble, _) = start_ensemble().await;
     let sessions = open_sessions(&ensemble, 3).await;
-    let (entered, left) = (AtomicUsize::new(0), AtomicUsize::new(0));
+    let entered = AtomicUsize::new(0);
+    let left = AtomicUsize::new(0);
     let barriers = sessions.iter().map(|session| DoubleBarrier::new(session, "/double", 3));
     let rounds = |(index, barrier): (usize, DoubleBarrier)| {
-        let (entered, left) = (&entered, &left);
+        let entered = &entered;
+        let left = &left;
         async move {
             for round in 1..=ROUNDS {
                 // In each round, another client is the last to enter.
@@ -39,7 +41,9 @@ async fn double_barrier_synchronizes_enter_and_leave_in_every_round() {
     let [first, second, third] = <[_; 3]>::try_from(sessions).unwrap();
     let barriers = [&first, &second, &third].map(|session| DoubleBarrier::new(session, "/double", 3));
     let (one, two, three) = tokio::join!(barriers[0].enter(), barriers[1].enter(), barriers[2].enter());
-    let (one, two, _three) = (one.unwrap(), two.unwrap(), three.unwrap());
+    let one = one.unwrap();
+    let two = two.unwrap();
+    let _three = three.unwrap();
     let mut leaving = Box::pin(async { tokio::join!(one.leave(), two.leave()) });
     // The znode of the third session is left, and `ready`.
     assert_waits(&mut leaving, &first, "/double", 2).await;
@@ -76,7 +80,9 @@ async fn leaving_a_double_barrier_ignores_clients_outside() {
     let sessions = open_sessions(&ensemble, 4).await;
     let barriers = [0, 1, 2, 3].map(|index| DoubleBarrier::new(&sessions[index], "/double", 3));
     let (one, two, three) = tokio::join!(barriers[0].enter(), barriers[1].enter(), barriers[2].enter());
-    let (one, two, three) = (one.unwrap(), two.unwrap(), three.unwrap());
+    let one = one.unwrap();
+    let two = two.unwrap();
+    let three = three.unwrap();
     let mut leaving = Box::pin(async { tokio::join!(one.leave(), two.leave()) });
     assert_waits(&mut leaving, &sessions[0], "/double", 2).await;
     let mut entering = Box::pin(barriers[3].enter());

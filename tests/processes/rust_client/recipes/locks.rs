@@ -42,9 +42,11 @@ async fn lock_has_one_holder_at_a_time_with_increasing_tokens() {
     let (mut ensemble, leader) = start_ensemble().await;
     let sessions = open_sessions(&ensemble, 4).await;
     sessions[0].create("/guarded", "0").await.unwrap();
-    let (holders, tokens) = (Holders::default(), Mutex::new(Vec::new()));
+    let holders = Holders::default();
+    let tokens = Mutex::new(Vec::new());
     let rounds = |session| {
-        let (holders, tokens) = (&holders, &tokens);
+        let holders = &holders;
+        let tokens = &tokens;
         async move {
             let lock = Lock::new(session, "/lock");
             for _ in 0..ROUNDS {

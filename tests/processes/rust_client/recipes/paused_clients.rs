@@ -87,7 +87,9 @@ impl Resource {
 async fn strict_paused_client_cannot_change_a_resource_locked_by_another_client() {
     let (mut ensemble, leader) = start_ensemble().await;
     let (sender, lines) = channel();
-    let (careful, careless, other) = (0, 1, 2);
+    let careful = 0;
+    let careless = 1;
+    let other = 2;
     let modes = ["careful", "careless", "careful"];
     let start = |(client, mode): (usize, &&str)| Process::start(client, &ensemble, mode, sender.clone());
     let mut clients: Vec<Process> = modes.iter().enumerate().map(start).collect();
@@ -123,6 +125,7 @@ async fn strict_paused_client_cannot_change_a_resource_locked_by_another_client(
     // which the clients print.
     drop(lines);
     wait::until_blocking("a client to end", || clients.iter_mut().any(|client| client.0.try_wait().unwrap().is_some()));
-    let (accepted, refused) = (resource.accepted.len(), resource.refused.len());
+    let accepted = resource.accepted.len();
+    let refused = resource.refused.len();
     report::note(&format!("recipes: {accepted} changes under a lock, {refused} refused for their tokens"));
 }

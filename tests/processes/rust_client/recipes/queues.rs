@@ -119,7 +119,8 @@ async fn taken_entry_returns_to_the_queue_unless_completed() {
     for entry in 0..ENTRIES {
         first.put(format!("{entry:02}")).await.unwrap();
     }
-    let (given_back, dropped) = (first.take().await.unwrap(), first.take().await.unwrap());
+    let given_back = first.take().await.unwrap();
+    let dropped = first.take().await.unwrap();
     assert_eq!((given_back.data().as_ref(), dropped.data().as_ref()), (b"00".as_slice(), b"01".as_slice()));
     let token = given_back.token();
     given_back.give_back().await.unwrap();
@@ -166,7 +167,8 @@ async fn taken_entry_returns_to_the_queue_unless_completed() {
 async fn entry_without_read_permission_stays() {
     let (_server, client) = start_server();
     let session = &client.open_session(TIMEOUT).await.unwrap();
-    let (queue, locking) = (Queue::new(session, "/locking/entries"), LockingQueue::new(session, "/locking"));
+    let queue = Queue::new(session, "/locking/entries");
+    let locking = LockingQueue::new(session, "/locking");
     session.create("/locking/entries", "").parents().await.unwrap();
     let hidden = session.create("/locking/entries/entry-000-", "").mode(CreateMode::PersistentSequential);
     hidden.acl(Acl::world(Perms::WRITE)).await.unwrap();

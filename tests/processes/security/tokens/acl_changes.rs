@@ -294,7 +294,8 @@ fn recursive_set_acl_changes_nothing_below_a_refused_top() {
 
 #[test]
 fn repeated_set_acl_knows_only_the_hash_of_the_own_password() {
-    let (files, server) = (AuthFiles::create(), Server::start());
+    let files = AuthFiles::create();
+    let server = Server::start();
     let me = User::new(&files, &server, WITHOUT_TENANT);
     let login = "unset QUORATE_TOKEN; echo me:test > me; export QUORATE_PASSWORD_FILE=me";
     let [own, other] = ["me:test", "me:other"].map(|password| format!("digest:{}:r", digest_identity(password).id));

@@ -111,11 +111,13 @@ async fn service_token_of_cognito_needs_audience_claim() {
 
 #[tokio::test]
 async fn only_the_keys_for_tokens_in_a_bundle_of_spiffe_count() {
-    let (issuer, authority) = (Issuer::new(&[]), Issuer::new(&[]));
+    let issuer = Issuer::new(&[]);
+    let authority = Issuer::new(&[]);
     let key = |of: &Issuer, usage| json!({"kty": "OKP", "crv": "Ed25519", "use": usage, "x": URL_SAFE_NO_PAD.encode(of.public_key_bytes())});
     let bundle = json!({"keys": [key(&authority, "x509-svid"), key(&issuer, "jwt-svid")], "spiffe_sequence": 1});
     fs::write(issuer.auth_file().with_file_name("test.pub"), bundle.to_string()).unwrap();
-    let (server, claims) = (issuer.start_server(&[]), json!({"sub": "spiffe://mesh/sa/web"}));
+    let server = issuer.start_server(&[]);
+    let claims = json!({"sub": "spiffe://mesh/sa/web"});
     assert_eq!(write(&server.rest(), &issuer, claims.clone()).await, StatusCode::CREATED);
     assert_eq!(write(&server.rest(), &authority, claims).await, StatusCode::UNAUTHORIZED);
 }

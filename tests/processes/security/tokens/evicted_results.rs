@@ -14,7 +14,8 @@ use crate::apis::grpc_client::reason;
 /// Creates `count` sequential znodes as the first write of a client. The result has 4 kB for each.
 async fn write(server: &Server, token: &str, client: u8, count: usize, since: Option<Instant>) -> Result<(), String> {
     let mut znodes = ZnodeServiceClient::new(server.grpc().await);
-    let (path, mode) = (format!("/{}", "n".repeat(4_000)), v1::CreateMode::PersistentSequential.into());
+    let path = format!("/{}", "n".repeat(4_000));
+    let mode = v1::CreateMode::PersistentSequential.into();
     let create = v1::multi_operation::Operation::Create(v1::CreateRequest { path, mode, ..Default::default() });
     let request_id = Some(v1::RequestId { client_id: vec![client; 16].into(), sequence: 1, acknowledged_through: 0 });
     let in_doubt_ms = since.map_or(0, |since| since.elapsed().as_millis() as u64 + 1);
@@ -33,7 +34,8 @@ async fn only_repetitions_from_before_an_eviction_are_refused_also_after_a_snaps
     let mut ensemble = Ensemble::start_with(EnsembleOptions { arguments, ..Default::default() });
     let operator = ensemble.client(&[1]).token(issuer.token(&SCOPES)).allow_token_without_tls().build();
     wait::until("all servers are connected", async || operator.create_tenant("shop").await.is_ok()).await;
-    let (token, early) = (issuer.token_in("shop"), Some(Instant::now()));
+    let token = issuer.token_in("shop");
+    let early = Some(Instant::now());
     for (client, count) in [(1, 1), (2, 300), (3, 300), (4, 300)] {
         write(ensemble.server(1), &token, client, count, None).await.unwrap();
     }
@@ -71,7 +73,8 @@ async fn repeated_idempotency_key_is_refused_after_an_eviction() {
     let operator = Client::builder().addresses([server.address("grpc")]).token(issuer.token(&SCOPES));
     operator.allow_token_without_tls().build().create_tenant("shop").await.unwrap();
     let token = issuer.token_in("shop");
-    let (rest, began) = (server.rest().with_token(&token), Instant::now());
+    let rest = server.rest().with_token(&token);
+    let began = Instant::now();
     let post = async |key, in_doubt_ms: &str| {
         let headers = [("idempotency-key", key), ("quorate-in-doubt-ms", in_doubt_ms)];
         rest.send(Method::POST, "/v1/znodes/job-?mode=sequential", &headers, "").await.unwrap().json()

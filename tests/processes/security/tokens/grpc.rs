@@ -325,7 +325,8 @@ pub(super) async fn check(callers: &Callers, server: &Server) {
 
 #[test]
 fn each_method_has_a_row() {
-    let (rows, files) = (rows("/"), described_files());
+    let rows = rows("/");
+    let files = described_files();
     let is_own = |name: &&str| name.contains('/') && !name.starts_with(STANDARD);
     let names: BTreeSet<&str> = rows.iter().map(|row| row.name).filter(is_own).collect();
     let methods = described_methods(&files);
@@ -353,7 +354,8 @@ async fn each_method_checks_the_tenant() {
         tenants.check(row.name, row.access, requests, send).await;
     }
     for ((row, inside), (_, outside)) in channel_requests(&inside).into_iter().zip(channel_requests(&outside)) {
-        let (name, requests) = (format!("{} on a Channel", row.name), [&inside[..], &outside[..]]);
+        let name = format!("{} on a Channel", row.name);
+        let requests = [&inside[..], &outside[..]];
         let send = async |caller: Caller, request: &[u8]| call(&connection, CHANNEL, &caller, request).await;
         tenants.check(&name, row.access, requests, send).await;
     }

@@ -46,7 +46,8 @@ fn hmac_is_that_of_the_rfc() {
 
 #[tokio::test]
 async fn tokens_with_one_flaw_are_refused() {
-    let (issuer, other) = (Issuer::new(&[]), Issuer::new(&[]));
+    let issuer = Issuer::new(&[]);
+    let other = Issuer::new(&[]);
     let server = issuer.start_server(&[]);
     let rest = server.rest();
     let valid = get(&rest, "/v1/whoami", Some(&issuer.token_with(&json!({})))).await;
@@ -81,7 +82,8 @@ async fn tokens_with_one_flaw_are_refused() {
 
 #[tokio::test]
 async fn tokens_of_a_withdrawn_key_are_refused() {
-    let (older, newer) = (Issuer::new(&[]), Issuer::new(&[]));
+    let older = Issuer::new(&[]);
+    let newer = Issuer::new(&[]);
     let server = older.start_server(&[]);
     let rest = server.rest();
     let [older_token, newer_token] = [&older, &newer].map(|issuer| issuer.token(&["znode:read"]));

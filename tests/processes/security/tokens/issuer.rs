@@ -56,7 +56,8 @@ impl Issuer {
     /// Replaces the scopes of anonymous callers.
     pub(super) fn permit_anonymous(&self, scopes: &[&str]) {
         let issuer = |name: &str| format!("[issuer.{name}]\nkeys = \"test.pub\"\nscopes = {SCOPES:?}\n");
-        let (test, teams) = (issuer("test"), issuer(TEAMS));
+        let test = issuer("test");
+        let teams = issuer(TEAMS);
         let text = format!("anonymous = {scopes:?}\n{test}{teams}tenant_claim = \"/tenant\"\n");
         fs::write(self.auth_file(), text).unwrap();
     }
@@ -93,7 +94,8 @@ impl Issuer {
 
     /// Returns the claims of a valid token, with these changes. A claim with the value null is left out.
     pub(super) fn claims(&self, changes: &Value) -> Value {
-        let (issued, expires) = (self.created, self.created + 3_600);
+        let issued = self.created;
+        let expires = self.created + 3_600;
         let mut claims = json!({"iss": "test", "sub": "me", "aud": "quorate", "iat": issued, "exp": expires});
         let members = claims.as_object_mut().unwrap();
         members.extend(changes.as_object().unwrap().clone());

@@ -29,13 +29,17 @@ async fn check(anonymous: &[&str], tenant: Option<&str>) {
     let hold = async |name: &str, tokens: &[&str]| {
         let new = Connection::new_session(TIMEOUT.as_millis() as i32);
         let (mut first, session) = Connection::connect(address(0), &new).await.unwrap();
-        let (session, path) =
-            (session.unwrap(), tenant.map_or(name.to_owned(), |tenant| format!("/tenants/{tenant}{name}")));
-        let (opcode, acl, flags) = (OpCode::Create, Some(vec![OPEN_ACL]), create_flags::EPHEMERAL);
+        let session = session.unwrap();
+        let path = tenant.map_or(name.to_owned(), |tenant| format!("/tenants/{tenant}{name}"));
+        let opcode = OpCode::Create;
+        let acl = Some(vec![OPEN_ACL]);
+        let flags = create_flags::EPHEMERAL;
         let create = Request::Create(Create { opcode, path: path.as_str().into(), data: None, acl, flags, ttl_ms: 0 });
         assert_eq!([authenticate(&mut first, &valid).await, call(&mut first, 1, &create).await], [Some(0); 2]);
         let resume = ConnectRequest { session_id: session.session_id, password: Some(&session.password), ..new };
-        let (start, mut turn, mut pongs) = (Instant::now(), 0, 0);
+        let start = Instant::now();
+        let mut turn = 0;
+        let mut pongs = 0;
         wait::until("twice the timeout", async || {
             turn += 1;
             let (mut connection, _) = Connection::connect(address(turn), &resume).await.unwrap();
@@ -71,12 +75,15 @@ async fn strict_anonymous_writer_keeps_no_lock_in_a_tenant() {
 #[tokio::test]
 async fn timeout_that_is_granted_before_authentication_holds() {
     let issuer = Issuer::new(&[]);
-    let (server, token) = (issuer.start_server(&[]), issuer.token(&SCOPES));
-    let (address, new) =
-        (server.address("zookeeper").parse().unwrap(), Connection::new_session(TIMEOUT.as_millis() as i32));
+    let server = issuer.start_server(&[]);
+    let token = issuer.token(&SCOPES);
+    let address = server.address("zookeeper").parse().unwrap();
+    let new = Connection::new_session(TIMEOUT.as_millis() as i32);
     let (mut first, session) = Connection::connect(address, &new).await.unwrap();
-    let (session, opcode, acl, flags) =
-        (session.unwrap(), OpCode::Create, Some(vec![OPEN_ACL]), create_flags::EPHEMERAL);
+    let session = session.unwrap();
+    let opcode = OpCode::Create;
+    let acl = Some(vec![OPEN_ACL]);
+    let flags = create_flags::EPHEMERAL;
     let create = Request::Create(Create { opcode, path: "/held".into(), data: None, acl, flags, ttl_ms: 0 });
     assert_eq!([authenticate(&mut first, &token).await, call(&mut first, 1, &create).await], [Some(0); 2]);
     let resume = ConnectRequest { session_id: session.session_id, password: Some(&session.password), ..new };

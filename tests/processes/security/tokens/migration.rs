@@ -30,8 +30,10 @@ impl Writer {
             Some(token) => builder.token(token).allow_token_without_tls().build(),
             None => builder.build(),
         };
-        let (stop, writes) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
-        let (is_stopped, count) = (Arc::clone(&stop), Arc::clone(&writes));
+        let stop = Arc::new(AtomicBool::new(false));
+        let writes = Arc::new(AtomicU64::new(0));
+        let is_stopped = Arc::clone(&stop);
+        let count = Arc::clone(&writes);
         let task = tokio::spawn(async move {
             while !is_stopped.load(Ordering::Relaxed) {
                 client.set(path, "x").upsert().await.expect("no write fails");
@@ -88,7 +90,8 @@ async fn count_anonymous(ensemble: &Ensemble, token: &str) -> [u64; 2] {
 #[tokio::test]
 async fn no_request_fails_when_an_ensemble_starts_to_require_tokens() {
     let issuer = Issuer::new(&SCOPES);
-    let (token, operator) = (issuer.token(&SCOPES[..2]), issuer.token(&["cluster:read"]));
+    let token = issuer.token(&SCOPES[..2]);
+    let operator = issuer.token(&["cluster:read"]);
     let dir = tempfile::tempdir().unwrap();
     let config = dir.path().join("quorate.toml");
     fs::write(&config, "log = \"debug\"\n").unwrap();

@@ -22,7 +22,8 @@ fn start_server(files: &AuthFiles, authority: &CertificateAuthority, id: usize, 
 
 #[tokio::test]
 async fn server_is_added_before_its_first_start_and_then_votes() {
-    let (files, authority) = (AuthFiles::create(), CertificateAuthority::new());
+    let files = AuthFiles::create();
+    let authority = CertificateAuthority::new();
     let [one, two, three, four] = [1, 2, 3, 4].map(|id| format!("{id}=127.0.0.{id}:{}", free_address().port()));
     let founders = [one, two, three].join(",");
     let servers = [1, 2, 3].map(|id| start_server(&files, &authority, id, &founders));

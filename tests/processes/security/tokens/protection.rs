@@ -124,7 +124,8 @@ impl<'a> Team<'a> {
             attempts.push((format!("gRPC {name}"), is_allowed(result)));
         }
         let outside = format!("/tenants/shop{path}");
-        let (at, version) = (|| outside.as_str().into(), 12_345);
+        let at = || outside.as_str().into();
+        let version = 12_345;
         for request in [
             Request::GetData { path: at(), watch: true },
             Request::Exists { path: at(), watch: true },
@@ -139,7 +140,8 @@ impl<'a> Team<'a> {
             attempts.push((format!("ZooKeeper {request:?}"), error != NO_AUTH));
         }
         for (method, target, body) in HTTP {
-            let (target, body) = (target.replace('~', path), body.replace('~', path));
+            let target = target.replace('~', path);
+            let body = body.replace('~', path);
             let response = self.rest.send(method.clone(), &target, &[], body).await.unwrap();
             attempts.push((format!("{method} {target}: {}", response.status), response.status.is_success()));
         }
@@ -174,7 +176,8 @@ pub(super) fn start_shop(files: &AuthFiles) -> Server {
 async fn nothing_gets_out_of_a_protected_subtree() {
     let files = AuthFiles::create();
     let server = start_shop(&files);
-    let (mut billing, mut web) = (Team::new(&files, &server, "billing").await, Team::new(&files, &server, "web").await);
+    let mut billing = Team::new(&files, &server, "billing").await;
+    let mut web = Team::new(&files, &server, "web").await;
     let client = billing.client.clone();
     let before = client.create("/billing", "").await.unwrap().zxid;
     billing.user.run("quorate create -p /template/a/b hush && quorate export /template --file template");
@@ -208,7 +211,8 @@ async fn nothing_gets_out_of_a_protected_subtree() {
     ZnodeServiceClient::new(server.grpc().await).create(unary).await.unwrap();
     let path = format!("/tenants/shop/billing/{SECRET}-zookeeper");
     let inherit = quorate_jute::Acl { perms: 31, scheme: "subtree".into(), id: "inherit".into() };
-    let (acl, flags) = (Some(vec![OPEN_ACL, inherit]), create_flags::PERSISTENT);
+    let acl = Some(vec![OPEN_ACL, inherit]);
+    let flags = create_flags::PERSISTENT;
     let create = Create { opcode: OpCode::Create, path: path.as_str().into(), data: None, acl, flags, ttl_ms: 0 };
     assert_eq!(call(&mut billing.zookeeper, 1, &Request::Create(create)).await, Some(0));
     client.create("/last", "").await.unwrap();
@@ -349,7 +353,8 @@ async fn subtree_that_exceeds_a_txn_is_protected_while_it_grows() {
         add_job().await.unwrap();
     }
     let acls = async || {
-        let (mut tree, mut acls) = (client.stream_tree("/billing/jobs").with_acl().await.unwrap(), BTreeSet::new());
+        let mut tree = client.stream_tree("/billing/jobs").with_acl().await.unwrap();
+        let mut acls = BTreeSet::new();
         while let Some(node) = tree.next().await {
             acls.insert(node.unwrap().acl.unwrap().to_string());
         }

@@ -188,7 +188,9 @@ impl ZooKeeperLock {
 
     async fn acquire(server: &Server, path: &str, token: &str) -> Result<ZooKeeperLock, String> {
         let mut lock = ZooKeeperLock::connect(server, path, (0, vec![0; 16]), &[token]).await?;
-        let (opcode, acl, flags) = (OpCode::Create, Some(vec![OPEN_ACL]), create_flags::EPHEMERAL);
+        let opcode = OpCode::Create;
+        let acl = Some(vec![OPEN_ACL]);
+        let flags = create_flags::EPHEMERAL;
         let create = Create { opcode, path: path.into(), data: None, acl, flags, ttl_ms: 0 };
         expect("create", call(&mut lock.connection, 1, &Request::Create(create)).await, Some(0))?;
         Ok(lock)
@@ -205,7 +207,8 @@ impl ZooKeeperLock {
 
 impl Application {
     async fn start(server: &Server, provider: &Provider, token: &str) -> Result<Application, String> {
-        let (rest, name) = (server.rest(), provider.kind.name());
+        let rest = server.rest();
+        let name = provider.kind.name();
         wait_until_accepted(&rest, token).await?;
         let path = |kind: &str| format!("/{name}-{kind}");
         let created = send(&rest, Method::PUT, &path("watched"), token).await;
@@ -235,7 +238,9 @@ impl Application {
 
     /// Connects again after a restart, with all tokens of the application.
     async fn reconnect(self, server: &Server, [newer, older]: [&str; 2]) -> Result<Application, String> {
-        let (lock, zookeeper, tokens) = (&self.lock, &self.zookeeper, [newer, older]);
+        let lock = &self.lock;
+        let zookeeper = &self.zookeeper;
+        let tokens = [newer, older];
         Ok(Application {
             rest: server.rest(),
             lock: Lock::attach(server, &lock.path, older, lock.session.clone()).await?,
@@ -267,7 +272,8 @@ async fn check_rights(server: &Server, provider: &Provider) -> Outcome {
     if !provider.kind.has_scopes() {
         return Ok(());
     }
-    let (rest, token) = (server.rest(), provider.token(&OLDER, "znode:read"));
+    let rest = server.rest();
+    let token = provider.token(&OLDER, "znode:read");
     wait_until_accepted(&rest, &token).await?;
     let path = format!("/{}-watched", provider.kind.name());
     expect("GET with znode:read", send(&rest, Method::GET, &path, &token).await, StatusCode::OK)?;
@@ -280,7 +286,8 @@ async fn check_rights(server: &Server, provider: &Provider) -> Outcome {
 async fn new_key_is_published() {
     let setup = Setup::start(false).await;
     let situation = async |server, provider: &Provider| {
-        let (older, newer) = (provider.token(&OLDER, SCOPES), provider.token(&NEWER, SCOPES));
+        let older = provider.token(&OLDER, SCOPES);
+        let newer = provider.token(&NEWER, SCOPES);
         let mut application = Application::start(server, provider, &older).await?;
         check_rights(server, provider).await?;
         let stranger = get(&application.rest, "/v1/whoami", Some(&provider.strange_token("stranger"))).await;
@@ -297,7 +304,8 @@ async fn new_key_is_published() {
 async fn key_is_removed() {
     let setup = Setup::start(false).await;
     let situation = async |server, provider: &Provider| {
-        let (older, newer) = (provider.token(&OLDER, SCOPES), provider.token(&NEWER, SCOPES));
+        let older = provider.token(&OLDER, SCOPES);
+        let newer = provider.token(&NEWER, SCOPES);
         let mut application = Application::start(server, provider, &older).await?;
         let path = format!("/{}-lock", provider.kind.name());
         let mut withdrawn = RawWatch::start(server, &path, &older).await;
@@ -329,7 +337,8 @@ async fn key_is_removed() {
 async fn provider_is_down() {
     let setup = Setup::start(false).await;
     let situation = async |server, provider: &Provider| {
-        let (older, newer) = (provider.token(&OLDER, SCOPES), provider.token(&NEWER, SCOPES));
+        let older = provider.token(&OLDER, SCOPES);
+        let newer = provider.token(&NEWER, SCOPES);
         let mut application = Application::start(server, provider, &older).await?;
         provider.publish(&[&OLDER, &NEWER]);
         provider.set_mode(Mode::Down);
@@ -348,7 +357,8 @@ async fn provider_is_down() {
 async fn provider_is_slow() {
     let setup = Setup::start(false).await;
     let situation = async |server, provider: &Provider| {
-        let (older, newer) = (provider.token(&OLDER, SCOPES), provider.token(&NEWER, SCOPES));
+        let older = provider.token(&OLDER, SCOPES);
+        let newer = provider.token(&NEWER, SCOPES);
         let mut application = Application::start(server, provider, &older).await?;
         provider.publish(&[&OLDER, &NEWER]);
         provider.set_mode(Mode::Slow);
@@ -365,7 +375,8 @@ async fn provider_is_slow() {
 async fn provider_is_behind_a_firewall() {
     let setup = Setup::start(true).await;
     let situation = async |server, provider: &Provider| {
-        let (older, newer) = (provider.token(&OLDER, SCOPES), provider.token(&NEWER, SCOPES));
+        let older = provider.token(&OLDER, SCOPES);
+        let newer = provider.token(&NEWER, SCOPES);
         let mut application = Application::start(server, provider, &older).await?;
         provider.publish(&[&OLDER, &NEWER]);
         application.check(&older, Some(&newer)).await?;

@@ -120,13 +120,16 @@ impl Provider {
     pub(super) async fn start(kind: Kind, has_firewall: bool) -> Provider {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = format!("http://{}", listener.local_addr().unwrap());
-        let (keys, mode) = (Mutex::new(vec![&*OLDER]), watch::Sender::new(Mode::Up));
+        let keys = Mutex::new(vec![&*OLDER]);
+        let mode = watch::Sender::new(Mode::Up);
         let state = Arc::new(State { keys, mode, has_firewall });
-        let (base, serving) = (address.clone(), Arc::clone(&state));
+        let base = address.clone();
+        let serving = Arc::clone(&state);
         tokio::spawn(async move {
             loop {
                 let (stream, _) = listener.accept().await.unwrap();
-                let (base, state) = (base.clone(), Arc::clone(&serving));
+                let base = base.clone();
+                let state = Arc::clone(&serving);
                 // The server may give up earlier.
                 tokio::spawn(async move { serve(stream, kind, &base, &state).await.ok() });
             }
@@ -148,7 +151,8 @@ impl Provider {
 
     /// Returns the section of the auth file. `token_file` has the token for the keys of Kubernetes.
     pub(super) fn settings(&self, token_file: &str) -> String {
-        let (name, issuer) = (self.kind.name(), self.issuer());
+        let name = self.kind.name();
+        let issuer = self.issuer();
         let more = match self.kind {
             Kind::Kubernetes => format!("keys_token_file = {token_file:?}\n"),
             Kind::Keycloak => "roles_claim = \"/realm_access/roles\"\nroles = [\"quorate-*\"]\n".to_owned(),
@@ -176,7 +180,8 @@ impl Provider {
 
     fn sign(&self, key: &SigningPair, header: &Value, scope: &str) -> String {
         let mut claims = claims(self.kind, scope);
-        let (issued, common) = (now(), claims.as_object_mut().unwrap());
+        let issued = now();
+        let common = claims.as_object_mut().unwrap();
         common.insert("iss".to_owned(), self.issuer().into());
         common.insert("iat".to_owned(), issued.into());
         let lifetime = if key.id == OLDER.id { 3_600 } else { 3_700 };
@@ -273,7 +278,9 @@ fn key_set(kind: Kind, keys: &[&SigningPair]) -> Value {
     if kind == Kind::Keycloak {
         // Keycloak also publishes a key for encryption.
         let mut other = published[0].clone();
-        (other["use"], other["alg"], other["kid"]) = ("enc".into(), "RSA-OAEP".into(), "encryption".into());
+        other["use"] = "enc".into();
+        other["alg"] = "RSA-OAEP".into();
+        other["kid"] = "encryption".into();
         published.insert(0, other);
     }
     json!({ "keys": published })

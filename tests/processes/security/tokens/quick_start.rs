@@ -26,7 +26,8 @@ async fn quick_start_leads_to_a_server_that_requires_tokens() {
     serve.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(File::create(dir.join("log")).unwrap());
     let mut server = serve.spawn().unwrap();
     let log = || fs::read_to_string(dir.join("log")).unwrap();
-    let (mut printed, mut addresses) = (BufReader::new(server.stdout.take().unwrap()), String::new());
+    let mut printed = BufReader::new(server.stdout.take().unwrap());
+    let mut addresses = String::new();
     printed.read_line(&mut addresses).unwrap();
     let addresses: Value = serde_json::from_str(&addresses).unwrap_or_else(|_| panic!("no addresses: {}", log()));
     let [http, grpc] = ["http", "grpc"].map(|api| addresses[api].as_str().unwrap());

@@ -145,7 +145,8 @@ pub(super) async fn check(callers: &Callers, server: &Server) {
         callers.check(operation, access, async |caller| send_checked(&rest, operation, &request, caller).await).await;
     }
     for path in command_paths(callers, &rest).await {
-        let (operation, request) = (format!("GET {path}"), [path, String::new()]);
+        let operation = format!("GET {path}");
+        let request = [path, String::new()];
         callers
             .check(&operation, CLUSTER_READ, async |caller| send_checked(&rest, &operation, &request, caller).await)
             .await;
@@ -209,7 +210,8 @@ async fn each_operation_checks_the_tenant() {
             .await;
     }
     for path in command_paths(&tenants.callers, &rest).await {
-        let (operation, request) = (format!("GET {path}"), [path, String::new()]);
+        let operation = format!("GET {path}");
+        let request = [path, String::new()];
         tenants
             .check(&operation, CLUSTER_READ, [&request; 2], async |caller, request| {
                 answer(&send(&rest, &operation, request, &caller).await)

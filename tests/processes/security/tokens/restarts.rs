@@ -27,7 +27,8 @@ async fn first_revocation_works_while_a_server_is_down() {
     followers.iter().for_each(|id| ensemble.restart(*id));
     ensemble.wait_until_serving(&followers).await;
 
-    let (server, stolen) = (ensemble.server(followers[0]), issuer.token_with(&json!({"sub": "victim"})));
+    let server = ensemble.server(followers[0]);
+    let stolen = issuer.token_with(&json!({"sub": "victim"}));
     wait_for_status(&server.rest(), "/v1/znodes/", Some(&stolen), StatusCode::OK).await;
     let mut revoke = quorate_command();
     revoke.args(["--server", server.address("grpc"), "token", "revoke", "--subject", "test/victim"]);
@@ -38,7 +39,8 @@ async fn first_revocation_works_while_a_server_is_down() {
 
 #[tokio::test]
 async fn server_starts_with_the_keys_that_are_left() {
-    let (mut site, root) = (Site::start("").await, Site::root_claims());
+    let mut site = Site::start("").await;
+    let root = Site::root_claims();
     let is_accepted = async |site: &Site| site.client(&json!({})).get("/").await.is_ok();
     let has_problem = |site: &Site| site.run(&root, "quorate --output json status", 0).contains("test.pub: ");
     for (commands, is_key_left) in [

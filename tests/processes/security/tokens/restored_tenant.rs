@@ -15,11 +15,13 @@ const OF_NEIGHBOUR: &str = "/tenants/bank/limit";
 #[tokio::test]
 async fn copies_of_a_super_user_load_a_restored_tenant_again() {
     let mut site = Site::start("").await;
-    let (root, claims) = (site.root(), Site::root_claims());
+    let root = site.root();
+    let claims = Site::root_claims();
     root.create(PATH, "saved").await.unwrap();
     site.run(&claims, "quorate backup file", 0);
     let before = root.set(PATH, "later").await.unwrap().zxid;
-    let (node, tree) = (CachedNode::start(&root, PATH), CachedTree::start(&root, "/"));
+    let node = CachedNode::start(&root, PATH);
+    let tree = CachedTree::start(&root, "/");
     tokio::try_join!(node.ready(), tree.ready()).unwrap();
     let mut neighbour = root.watch(OF_NEIGHBOUR).start();
     neighbour.try_next().await.unwrap();

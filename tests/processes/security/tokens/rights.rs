@@ -75,7 +75,8 @@ async fn administrator_of_one_tenant_is_a_plain_member_of_another() {
 #[tokio::test]
 async fn operator_asks_about_others_only_where_it_may_read_the_acl() {
     let site = Site::start(&format!("{ALL_SCOPES}{TWO_TENANTS}")).await;
-    let (owner, operator) = (json!({"sub": "owner"}), json!({"sub": "olga", "scope": "znode:read cluster:admin"}));
+    let owner = json!({"sub": "owner"});
+    let operator = json!({"sub": "olga", "scope": "znode:read cluster:admin"});
     site.run(&owner, "quorate protect /own; quorate protect /team auth::cdrwa,jwt:test/olga:r,role:test/web:rw", 0);
     for (asker, question, code, part) in [
         (&operator, "/team write --as jwt:test/a --as role:test/web", 0, "the ACL of /team has role:test/web:rw"),
@@ -114,7 +115,9 @@ async fn services_of_a_mesh_are_different_callers() {
 #[tokio::test]
 async fn token_that_has_lost_its_last_scope_gets_only_its_grants() {
     let grant = "[[grant]]\nto = 'jwt:test/me'\nscopes = ['cluster:read']";
-    let (both, read, none) = ("znode:read znode:write cluster:read", "znode:read cluster:read", "cluster:read");
+    let both = "znode:read znode:write cluster:read";
+    let read = "znode:read cluster:read";
+    let none = "cluster:read";
     for (setting, expected) in [
         ("", [read, both, both, both]),
         ("scope_required = false", [read, both, both, both]),
@@ -163,7 +166,8 @@ async fn quota_on_or_above_private_znodes_needs_the_right_to_administer_them() {
         ("/tenants", [false, false]),
         ("/tenants/shop/app", [false, false]),
     ] {
-        let (dir, limits) = (format!("/zookeeper/quota{top}"), format!("/zookeeper/quota{top}/zookeeper_limits"));
+        let dir = format!("/zookeeper/quota{top}");
+        let limits = format!("/zookeeper/quota{top}/zookeeper_limits");
         for (caller, expected) in [&other, &owner].into_iter().zip(allowed) {
             let created = is_allowed(caller.create(&limits, "countHardLimit=1").parents().await);
             if !created {
@@ -268,7 +272,8 @@ async fn operator_sees_the_total_of_private_subtrees_but_no_name_inside() {
 #[tokio::test]
 async fn audit_log_has_new_acls_addresses_and_revoked_subjects() {
     let issuer = Issuer::new(&[]);
-    let (auth, log) = (issuer.auth_file(), issuer.auth_file().with_file_name("audit"));
+    let auth = issuer.auth_file();
+    let log = issuer.auth_file().with_file_name("audit");
     let arguments = vec![format!("--auth={}", auth.display()), format!("--audit-log={}", log.display())];
     let server = Server::start_with(ServerOptions { arguments, ..Default::default() });
     let mut shell = super::shell(

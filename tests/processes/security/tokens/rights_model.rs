@@ -136,17 +136,21 @@ async fn compare_actions(
         let all = [&ROLES[..], &SERVICES, &["world:anyone"]].concat();
         [(); 3].map(|()| (one(random, &all), String::from_iter(some(random, &["c", "d", "r", "w", "a"], 60))))
     };
-    let (of_parent, own) = (entries(), entries());
+    let of_parent = entries();
+    let own = entries();
     let acl = |entries: &[(&str, String); 3]| -> Acl {
         entries.each_ref().map(|(who, perms)| format!("{who}:{perms}")).join(",").parse().unwrap()
     };
-    let (parent, is_protected) = (format!("/{}", random.next()), random.between(0, 2) == 0);
-    let (path, own_acl) = (format!("{parent}/a"), if is_protected { acl(&own).for_subtree() } else { acl(&own) });
+    let parent = format!("/{}", random.next());
+    let is_protected = random.between(0, 2) == 0;
+    let path = format!("{parent}/a");
+    let own_acl = if is_protected { acl(&own).for_subtree() } else { acl(&own) };
     root.create(&parent, "").acl(acl(&of_parent)).await.unwrap();
     root.create(&path, "").acl(own_acl.clone()).await.unwrap();
 
     let verdicts = client.explain_access(&path).await.unwrap().verdicts;
-    let (child, admin) = (format!("{path}/child"), result(client.set_acl(&path, own_acl).await));
+    let child = format!("{path}/child");
+    let admin = result(client.set_acl(&path, own_acl).await);
     let of_missing = client.explain_access(&child).await.unwrap().verdicts;
     assert_eq!(
         [&of_missing[0].result, &of_missing[3].result],
@@ -217,14 +221,15 @@ async fn certificates_share_an_identity_only_if_they_have_the_same_names() {
     for _ in 0..150 {
         let names: Vec<SanType> = (0..random.between(1, 3))
             .map(|_| {
-                let (text, kind) =
-                    (one(random, &texts), one(random, &[SanType::URI, SanType::DnsName, SanType::Rfc822Name]));
+                let text = one(random, &texts);
+                let kind = one(random, &[SanType::URI, SanType::DnsName, SanType::Rfc822Name]);
                 let unusual =
                     [SanType::IpAddress([10, 0, 0, 1].into()), SanType::OtherName((vec![1, 2, 3], text.into()))];
                 if random.between(0, 5) == 0 { one(random, &unusual) } else { kind(text.try_into().unwrap()) }
             })
             .collect();
-        let (mut subject, common_name) = (DistinguishedName::new(), some(random, &texts, 3).pop_first());
+        let mut subject = DistinguishedName::new();
+        let common_name = some(random, &texts, 3).pop_first();
         common_name.into_iter().for_each(|name| subject.push(DnType::CommonName, name));
         let owner = common_name.ok_or_else(|| BTreeSet::from_iter(names.iter().map(|name| format!("{name:?}"))));
         let client = site.certified(subject, names);

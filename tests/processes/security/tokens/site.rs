@@ -92,8 +92,10 @@ impl Site {
     /// A client whose certificate has this subject, which may be empty, and these alternative names.
     pub(super) fn certified(&self, subject: DistinguishedName, names: Vec<SanType>) -> Client {
         let authority = self.authority.as_ref().unwrap();
-        let files = authority
-            .issue_with("client", |params| (params.distinguished_name, params.subject_alt_names) = (subject, names));
+        let files = authority.issue_with("client", |params| {
+            params.distinguished_name = subject;
+            params.subject_alt_names = names;
+        });
         let tls = Tls::new().ca_file(authority.ca());
         self.builder().tls(tls.identity_pem(fs::read(files.cert).unwrap(), fs::read(files.key).unwrap())).build()
     }

@@ -113,7 +113,8 @@ async fn streams_continue_with_a_newer_token() {
     assert!(matches!(watch.next().await, Some(Ok(WatchEvent::Created { .. }))));
     let mut raw_watch = RawWatch::start(&server, "/a", &older).await;
     let event_stream = {
-        let (rest, bearer) = (rest.clone(), format!("Bearer {older}"));
+        let rest = rest.clone();
+        let bearer = format!("Bearer {older}");
         let target = "/v1/watch?path=/a&data=true&initial=true";
         // The response is complete when the server ends the stream.
         tokio::spawn(async move { rest.send(Method::GET, target, &[("authorization", &bearer)], "").await.unwrap() })

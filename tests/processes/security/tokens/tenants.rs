@@ -253,7 +253,9 @@ async fn suspended_team_is_disconnected_until_its_tenant_is_resumed() {
     let (mut zookeeper, session) = Connection::connect(address, &Connection::new_session(300_000)).await.unwrap();
     let session = session.expect("the server opens a session");
     assert_eq!(authenticate(&mut zookeeper, &alice.token).await, Some(0));
-    let (opcode, path, flags) = (OpCode::Create, "/tenants/shop/alice".into(), create_flags::EPHEMERAL);
+    let opcode = OpCode::Create;
+    let path = "/tenants/shop/alice".into();
+    let flags = create_flags::EPHEMERAL;
     let ephemeral = Create { opcode, path, data: None, acl: Some(vec![OPEN_ACL]), flags, ttl_ms: 0 };
     assert_eq!(call(&mut zookeeper, 1, &Request::Create(ephemeral)).await, Some(0));
 
@@ -272,7 +274,8 @@ async fn suspended_team_is_disconnected_until_its_tenant_is_resumed() {
     operator.run("quorate tenant resume shop");
     let mut watch = client.watch("/config").from(zxid, None).with_data().start();
     assert_eq!([next_data(&mut watch).await, next_data(&mut watch).await].concat(), ["green", "red"]);
-    let (session_id, password) = (session.session_id, Some(&session.password[..]));
+    let session_id = session.session_id;
+    let password = Some(&session.password[..]);
     let resume = ConnectRequest { session_id, password, ..Connection::new_session(300_000) };
     let (mut zookeeper, resumed) = Connection::connect(address, &resume).await.unwrap();
     assert_eq!(resumed.map(|resumed| resumed.session_id), Some(session_id));
@@ -290,7 +293,8 @@ async fn team_reads_while_its_writes_wait_for_a_slow_disk() {
     let [operator, alice] = [OPERATOR, ALICE].map(|options| User::new(&files, &server, options));
     operator.run("quorate tenant create shop");
     let connect = |user: &User<'_>| Client::builder().addresses([server.address("grpc")]).token(user.token.as_str());
-    let (operator, client) = (connect(&operator).build(), connect(&alice).request_timeout(WAIT_MAX).build());
+    let operator = connect(&operator).build();
+    let client = connect(&alice).request_timeout(WAIT_MAX).build();
     let created = client.create("/config", "blue").await.unwrap().stat.czxid;
 
     server.faults().hang(FileKinds::LOG);

@@ -99,7 +99,8 @@ async fn check(rules: &str, claims: Value, commands: &str, end: End) -> Site {
     let rest = token.iter().fold(site.server.rest(), |rest, token| rest.with_token(token));
     let top = client.caller().await.unwrap().tenant().map_or("/a".to_owned(), |tenant| format!("/tenants/{tenant}/a"));
     let readers = if token.is_some() { "jwt:test/me:r,role:test/staff:r" } else { "world:anyone:r" };
-    let (root, acl) = (site.root(), format!("auth::cdrwa,{readers}").parse::<Acl>().unwrap());
+    let root = site.root();
+    let acl = format!("auth::cdrwa,{readers}").parse::<Acl>().unwrap();
     root.create(&top, "").acl(acl.clone().for_subtree()).await.unwrap();
 
     let mut zookeeper = site.zookeeper(claims.as_slice()).await;
@@ -185,8 +186,8 @@ async fn commands_end_access_at_once() {
 #[tokio::test]
 async fn strict_changes_of_the_auth_file_end_access() {
     let grant = |lines| format!("{MEMBER}\nscope_required = true\n[[grant]]\nto = 'jwt:test/you'\n{lines}");
-    let (admin, no_grant) =
-        (json!({"sub": "you", "tenant": "shop", "scope": "znode:read"}), "sed -i '/grant/,$d' auth.toml");
+    let admin = json!({"sub": "you", "tenant": "shop", "scope": "znode:read"});
+    let no_grant = "sed -i '/grant/,$d' auth.toml";
     let staff = json!({"sub": "you", "roles": ["staff"]});
     for (rules, claims, commands) in [
         (String::new(), json!({}), "sed -i '/issuer.test/,$d' auth.toml"),

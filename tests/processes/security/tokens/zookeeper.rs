@@ -33,7 +33,8 @@ const WORDS: &[(Access, &str)] = &[
 
 /// Returns what an operation needs, and a request for the znode at `path`.
 fn row(opcode: OpCode, path: &'static str) -> (Access, Request<'static>) {
-    let (path, version) = (Text::from(path), -1);
+    let path = Text::from(path);
+    let version = -1;
     let create =
         |flags, ttl_ms| Request::Create(Create { opcode, path, data: None, acl: Some(vec![OPEN_ACL]), flags, ttl_ms });
     match opcode {
@@ -206,7 +207,8 @@ async fn each_operation_checks_the_tenant() {
     for opcode in OpCode::ALL {
         let (access, request) = row(opcode, SHOP);
         for tenant in CallerTenant::ALL {
-            let (name, expected) = (format!("{opcode:?}, tenant {tenant:?}"), outcome(opcode, access, tenant));
+            let name = format!("{opcode:?}, tenant {tenant:?}");
+            let expected = outcome(opcode, access, tenant);
             let answer = call_as(address, Some(tenants.token(tenant)), &request);
             tenants.callers.check_outcome(&name, expected, answer).await;
         }

@@ -19,7 +19,8 @@ fn status_asks_the_client_port() {
 
 #[test]
 fn pid_of_another_program_or_server_does_not_count() {
-    let ((server, _), (other_server, _)) = (local_server(""), local_server(""));
+    let (server, _) = local_server("");
+    let (other_server, _) = local_server("");
     other_server.run("start");
     let mut program = Command::new("cat").stdin(Stdio::piped()).spawn().unwrap();
     fs::create_dir(server.home.path().join("data")).unwrap();
@@ -37,7 +38,8 @@ fn pid_of_another_program_or_server_does_not_count() {
 
 #[test]
 fn each_server_appends_to_a_log_of_its_own() {
-    let ((first, _), (second, _)) = (local_server(""), local_server(""));
+    let (first, _) = local_server("");
+    let (second, _) = local_server("");
     let logs = first.home.path().join("logs");
     for server in [&first, &second, &first, &second] {
         assert!(run(server.script().arg("restart").env("ZOO_LOG_DIR", &logs)).ends_with("STARTED\n"));

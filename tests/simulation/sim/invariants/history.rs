@@ -116,7 +116,8 @@ impl EnsembleHistory {
     }
 
     fn on_append(&mut self, id: Id, frame: &Frame) -> bool {
-        let (zxid, log) = (frame.zxid(), &mut self.copies[id.0].log);
+        let zxid = frame.zxid();
+        let log = &mut self.copies[id.0].log;
         let prev = log.last().copied().unwrap_or(Zxid::ZERO);
         let prev_chain = self.records.get(&prev).map_or(0, |record| record.frame.chain());
         assert!(frame.continues(prev, prev_chain), "LogContinuity: {id:?} logs {zxid:?} after {prev:?}");
@@ -143,12 +144,14 @@ impl EnsembleHistory {
     /// second is written. The second has the same members. Reconfigurations do not overlap. Returns the active
     /// configurations after the record.
     fn configs_after(&mut self, prev: Zxid, frame: &Frame) -> Rc<Configs> {
-        let (zxid, before) = (frame.zxid(), self.configs_at(prev));
+        let zxid = frame.zxid();
+        let before = self.configs_at(prev);
         let Some(after) = before.after(frame) else { return before };
         let after = Rc::new(after);
         match frame.kind() {
             FrameKind::Reconfig => {
-                let (newest, pending) = (before.newest(), after.pending().expect("a change has begun"));
+                let newest = before.newest();
+                let pending = after.pending().expect("a change has begun");
                 assert!(before.pending().is_none(), "ConfigSafety: {zxid:?} begins a change during another change");
                 assert_eq!(pending.version, zxid, "ConfigSafety: version of the members after {zxid:?}");
                 let is_new = newest.is_none_or(|newest| newest.servers != pending.servers);
@@ -266,7 +269,8 @@ impl EnsembleHistory {
         if completeness != Completeness::Complete {
             return;
         }
-        let (copy, bit) = (&self.copies[id.0], 1 << id.0);
+        let copy = &self.copies[id.0];
+        let bit = 1 << id.0;
         let durable = copy.log.partition_point(|zxid| *zxid <= copy.durable);
         for zxid in copy.log[..durable].iter().rev() {
             let record = self.records.get_mut(zxid).expect("every logged record is in `records`");
@@ -371,7 +375,8 @@ impl EnsembleHistory {
         );
         let known = self.records.get(&last.zxid).map_or(0, |record| record.frame.chain());
         assert_eq!(known, last.chain, "LogMatching: {id:?} restarts with {last:?}, which no server has written");
-        let (mut uncommitted, mut zxid) = (Vec::new(), last.zxid);
+        let mut uncommitted = Vec::new();
+        let mut zxid = last.zxid;
         let common = loop {
             match self.committed.binary_search(&zxid) {
                 Ok(index) => break index + 1,
@@ -382,7 +387,8 @@ impl EnsembleHistory {
         };
         let log: Vec<Zxid> = self.committed[..common].iter().chain(uncommitted.iter().rev()).copied().collect();
         let applied = log.partition_point(|zxid| *zxid <= applied);
-        let (applied, snapshot) = (applied.min(common), Zxid::ZERO);
+        let applied = applied.min(common);
+        let snapshot = Zxid::ZERO;
         self.copies[id.0] = ServerCopy { applied, durable: last.zxid, log, acked, promised, snapshot };
         self.mark_held(id, found.meta.completeness);
     }
@@ -424,7 +430,8 @@ impl EnsembleHistory {
 
     /// The txns that have made a znode readable or unreadable, with its path.
     pub(crate) fn access_flips(&self) -> Vec<(Zxid, String)> {
-        let (mut readable, mut flips) = (BTreeMap::new(), Vec::new());
+        let mut readable = BTreeMap::new();
+        let mut flips = Vec::new();
         for (zxid, txn) in self.txns() {
             if txn.replaces_state() {
                 readable.clear();

@@ -31,7 +31,8 @@ impl Lifetimes {
     }
 
     pub(crate) fn on_propose(&self, txn: &Txn, now_us: u64) {
-        let (expected_ms, drift_ms) = (Clock::correct_wall_ms(now_us), now_us / 1000 * self.drift / 1_000_000);
+        let expected_ms = Clock::correct_wall_ms(now_us);
+        let drift_ms = now_us / 1000 * self.drift / 1_000_000;
         let wrong_by_ms = txn.time_ms.abs_diff(expected_ms);
         let allowed_ms = Clock::WALL_ERROR_MAX_MS + drift_ms + CLOCK_SKEW_MAX_MS as u64 + 1;
         assert!(

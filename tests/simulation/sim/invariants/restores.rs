@@ -71,7 +71,8 @@ impl Restores {
             Restore::Begin { backup } => {
                 assert_eq!(current, None, "RestoreTruth: a second restore begins at {zxid:?}");
                 assert!(*backup < zxid, "RestoreTruth: a restore of the later {backup:?} begins at {zxid:?}");
-                let (chunks, content) = (0, Vec::new());
+                let chunks = 0;
+                let content = Vec::new();
                 self.partial = Some(PartialRestore { id: zxid, backup: *backup, chunks, content });
                 return None;
             }

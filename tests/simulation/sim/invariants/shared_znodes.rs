@@ -50,7 +50,9 @@ impl SharedZnodes {
     }
 
     fn add_operation(&mut self, client: usize, path: &str, action: Action) -> OperationId {
-        let (path, called, answer) = (path.to_owned(), self.clock.now(), Answer::Lost { until: None });
+        let path = path.to_owned();
+        let called = self.clock.now();
+        let answer = Answer::Lost { until: None };
         self.operations.push(Some(Operation { client, path, action, called, answer }));
         OperationId(self.operations.len() - 1)
     }
@@ -129,7 +131,8 @@ fn to_op(path: Path, action: Action) -> Op {
     Op::Update(Update::Write(match action {
         Action::Get => return Op::Local(LocalOp::Read { op: ReadOp::Get { path }, watch: false }),
         Action::Create { value } => {
-            let (acl, mode) = (Acl::OPEN.entries(), CreateMode::Persistent);
+            let acl = Acl::OPEN.entries();
+            let mode = CreateMode::Persistent;
             WriteOp::Create { path, data: data(value), acl, mode, parents: true }
         }
         Action::Set { value, version } => {

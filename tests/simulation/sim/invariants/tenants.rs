@@ -33,7 +33,8 @@ pub(crate) fn check_usage(tree: &Tree) {
 }
 
 fn usage_of_znodes(tree: &Tree, root: &str) -> TenantUsage {
-    let (mut usage, mut paths) = (TenantUsage::default(), vec![root.to_owned()]);
+    let mut usage = TenantUsage::default();
+    let mut paths = vec![root.to_owned()];
     while let Some(path) = paths.pop() {
         usage.znodes += 1;
         usage.bytes += u64::from(tree.stat(&path).expect("a listed znode exists").data_length);

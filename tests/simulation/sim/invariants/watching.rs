@@ -77,7 +77,9 @@ impl WatchChecker {
     }
 
     pub(crate) fn on_disconnect(&mut self) {
-        (self.is_running, self.is_live, self.shown) = (false, false, Zxid::ZERO);
+        self.is_running = false;
+        self.is_live = false;
+        self.shown = Zxid::ZERO;
     }
 
     /// A reply on the watch's connection shows the state at `zxid`. The last restore up to `zxid` was at `restored`.
@@ -109,7 +111,8 @@ impl WatchChecker {
             }
             WatchItem::Events(events) => {
                 for event in events.iter() {
-                    let (shown, zxid) = (self.shown, event.zxid);
+                    let shown = self.shown;
+                    let zxid = event.zxid;
                     assert!(!self.is_live || zxid > shown, "WatchOrder: event at {zxid:?} after a reply at {shown:?}");
                     let at = Resume { zxid: event.zxid, index: event.index };
                     assert!(at > self.reported, "WatchOrder: event {at:?} after {:?}", self.reported);

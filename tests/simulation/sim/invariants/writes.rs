@@ -203,7 +203,8 @@ pub(crate) fn data(tree: &Tree, path: &str) -> Option<String> {
 }
 
 fn children(tree: &Tree, path: &str) -> Vec<(String, String)> {
-    let (mut all, mut after) = (Vec::new(), String::new());
+    let mut all = Vec::new();
+    let mut after = String::new();
     loop {
         let path = Path::new(path).unwrap();
         let op = ReadOp::Children { path, after, limit: 100, with_stat: false, with_data: true };

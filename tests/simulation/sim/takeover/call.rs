@@ -21,7 +21,8 @@ pub(super) struct Call {
 
 impl Call {
     pub(super) fn new(world: &mut World, id: Id, caller: Caller, ops: impl IntoIterator<Item = Op>) -> Call {
-        let (connection, caller) = (world.open_outbox(id, Order::Fifo, OutboxLimits::default()), Arc::new(caller));
+        let connection = world.open_outbox(id, Order::Fifo, OutboxLimits::default());
+        let caller = Arc::new(caller);
         let api = &mut world.server(id).process.as_mut().expect("the server runs").api;
         let send = |(tag, op)| api.send(connection.outbox, Tag(tag), Request::new(op, Arc::clone(&caller)));
         let unanswered = (0..).zip(ops).map(send).fold(0, |count, ()| count + 1);
@@ -31,8 +32,8 @@ impl Call {
     /// The first error, or the last reply; `None` until there is one.
     pub(super) fn poll(&mut self, world: &mut World) -> Option<Response> {
         let Connection { server, incarnation, outbox } = self.connection;
-        let (is_same_process, lost) =
-            (world.server(server).incarnation == incarnation, Error::new(Code::Unavailable, "lost"));
+        let is_same_process = world.server(server).incarnation == incarnation;
+        let lost = Error::new(Code::Unavailable, "lost");
         let deliveries = world.receive(server, outbox, usize::MAX).filter(|_| is_same_process);
         let Some(deliveries) = deliveries else { return Some(Err(lost)) };
         let outcome = deliveries.into_iter().find_map(|delivery| {

@@ -39,8 +39,8 @@ impl ZooKeeper {
             let creations = if path == "/" { (i64::from(stat.cversion) + i64::from(stat.num_children)) / 2 } else { 0 };
             Some((path, StoredStat::of(&stat, owner::kind(stat.ephemeral_owner.0), creations as u64)))
         };
-        let (znodes, sessions) =
-            (paths.filter_map(stored).collect(), tree.sessions().map(|session| session.id).collect());
+        let znodes = paths.filter_map(stored).collect();
+        let sessions = tree.sessions().map(|session| session.id).collect();
         ZooKeeper { znodes, sessions, ..ZooKeeper::new(zxid.epoch().next()) }
     }
 
@@ -59,7 +59,9 @@ impl ZooKeeper {
         self.sessions.iter().for_each(|id| import.add_session(*id, SESSION_TIMEOUT_MS, password(*id)).unwrap());
         for (path, stat) in &self.znodes {
             let StoredStat { czxid, mzxid, pzxid, ctime_ms, mtime_ms, version, aversion, creations, owner } = *stat;
-            let (path, acl, kind) = (&Path::new(path.as_str()).unwrap(), &Acl::OPEN, owner::kind(owner));
+            let path = &Path::new(path.as_str()).unwrap();
+            let acl = &Acl::OPEN;
+            let kind = owner::kind(owner);
             let creations = creations as u64;
             let znode = ImportedZnode {
                 path,
@@ -89,7 +91,8 @@ impl ZooKeeper {
     pub(super) fn create(&mut self, path: &str, kind: NodeKind) {
         let zxid = self.next_zxid();
         let root = self.znodes.get_mut("/").unwrap();
-        (root.creations, root.pzxid) = (root.creations + 1, zxid);
+        root.creations += 1;
+        root.pzxid = zxid;
         let parent_creations = root.creations as u32;
         let stat =
             StoredStat { czxid: zxid, mzxid: zxid, pzxid: zxid, owner: owner::of(kind), ..StoredStat::default() };
@@ -107,7 +110,8 @@ impl ZooKeeper {
 
     /// Elects a leader, or commits a txn that no client waits for.
     pub(super) fn act(&mut self, rng: &mut Rng) {
-        let (zxid, session) = (self.next_zxid(), self.sessions.first().copied());
+        let zxid = self.next_zxid();
+        let session = self.sessions.first().copied();
         match (rng.below(20), session) {
             (0, _) => self.epoch = self.epoch.next(),
             (1..8, Some(id)) => self.create(&format!("/member-{zxid}"), NodeKind::Ephemeral(id)),
@@ -122,7 +126,8 @@ impl ZooKeeper {
             }
             (12..15, _) => {
                 let root = self.znodes.get_mut("/").unwrap();
-                (root.version, root.mzxid) = (root.version + 1, zxid);
+                root.version += 1;
+                root.mzxid = zxid;
                 let op = FollowedOp::SetData { path: Path::new("/").unwrap(), data: None, version: root.version };
                 self.commit(FollowedChange::Znodes(vec![op]));
             }

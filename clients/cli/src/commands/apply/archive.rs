@@ -52,12 +52,14 @@ pub(super) fn read(input: impl Read, limit: DataLimit<'_>, exclusions: &mut Excl
     })?;
     let names_by_directory = names_by_directory(&entries);
     // Each directory has its path, the path without links, and the number of links between the two.
-    let (mut nodes, mut directories) = (Vec::new(), vec![("/".to_owned(), "/".to_owned(), 0)]);
+    let mut nodes = Vec::new();
+    let mut directories = vec![("/".to_owned(), "/".to_owned(), 0)];
     while let Some((directory, real, links)) = directories.pop() {
         let parent = nodes.len();
         nodes.push(plain_znode(znode_of(&directory)));
         for &name in names_by_directory.get(real.as_str()).into_iter().flatten() {
-            let (path, mut links) = (child_of(&directory, name), links);
+            let path = child_of(&directory, name);
+            let mut links = links;
             let target = resolve(&entries, &real, name, &mut links).ok_or_else(|| {
                 let link = child_of(&real, name);
                 format!("{}: the link leads in a circle, or to nothing that is applied", escape_line(&link[1..]))
@@ -89,7 +91,8 @@ fn names_by_directory(entries: &Entries) -> HashMap<&str, Vec<&str>> {
 
 fn read_entries(input: impl Read, limit: DataLimit<'_>, exclusions: &mut Exclusions) -> Result<Entries, String> {
     let damaged = |error| format!("it is damaged or cut off: {error}");
-    let (mut archive, mut entries) = (Archive::new(input), Entries::new());
+    let mut archive = Archive::new(input);
+    let mut entries = Entries::new();
     for entry in archive.entries().map_err(damaged)? {
         let mut entry = entry.map_err(damaged)?;
         let sparse_name = sparse_name_of(&mut entry).map_err(damaged)?;
@@ -98,7 +101,8 @@ fn read_entries(input: impl Read, limit: DataLimit<'_>, exclusions: &mut Exclusi
         let name = String::from_utf8(name).map_err(|_| "a name in it is not UTF-8")?;
         let target = String::from_utf8_lossy(&entry.link_name_bytes().unwrap_or_default()).into_owned();
         let names = names_in(&name);
-        let (path, kind) = (format!("/{}", names.join("/")), entry.header().entry_type());
+        let path = format!("/{}", names.join("/"));
+        let kind = entry.header().entry_type();
         let found = match kind {
             // `git archive` names its commit there.
             EntryType::XGlobalHeader => continue,

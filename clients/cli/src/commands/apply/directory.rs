@@ -70,9 +70,11 @@ impl Walk<'_> {
     }
 
     fn add_entry(&mut self, entry: &fs::DirEntry, directory: &str, parent: usize) -> Result<(), String> {
-        let (name, file) = (entry.file_name(), entry.path());
+        let name = entry.file_name();
+        let file = entry.path();
         let failed = |error| at(&file, error);
-        let (path, kind) = (child_of(directory, &name.to_string_lossy()), entry.file_type().map_err(failed)?);
+        let path = child_of(directory, &name.to_string_lossy());
+        let kind = entry.file_type().map_err(failed)?;
         if name == GIT || self.exclusions.skips(&path, kind.is_dir() || kind.is_symlink() && file.is_dir()) {
             return Ok(());
         }

@@ -113,9 +113,11 @@ fn action(change: &Change<'_>) -> &'static str {
 
 fn document(change: &Change<'_>, with_values: bool) -> Value {
     let mut document = json!({ "action": action(change), "path": change.path() });
-    for (key, data) in ["old", "new"].into_iter().zip(change.data()).filter(|_| with_values) {
-        let (data, encoding) = data_text(data);
-        document[key] = json!({ "data": data, "encoding": encoding });
+    if with_values {
+        for (key, data) in ["old", "new"].into_iter().zip(change.data()) {
+            let (data, encoding) = data_text(data);
+            document[key] = json!({ "data": data,"encoding": encoding });
+        }
     }
     document
 }

@@ -119,7 +119,8 @@ impl<'a> Plan<'a> {
                 let parents = lineage_of(root).skip(1).take_while(|parent| !wanted.contains(parent));
                 self.kept.extend(parents.map(|parent| (parent, Kept::Parent)).chain([(root, kept)]));
             } else if !self.kept.contains_key(path.as_str()) {
-                let (old, place) = (&present.znodes[path], lineage_of(path).find(|path| wanted.contains(path)));
+                let old = &present.znodes[path];
+                let place = lineage_of(path).find(|path| wanted.contains(path));
                 let usual = place.and_then(|place| present.inherited(place)).map_or_else(Acl::open, for_descendants);
                 self.dropped_acls.extend(old.acl.iter().filter(|acl| **acl != usual).map(|acl| (path.as_str(), acl)));
                 self.changes.push(Change::Delete(old));
@@ -130,7 +131,8 @@ impl<'a> Plan<'a> {
 
 /// Checks that a present znode can hold the wanted data.
 pub(super) fn check_place(new: &ImportedZnode, present: &Present) -> Result<(), Failure> {
-    let (path, is_protected) = (&new.path, |acl: &Option<Acl>| acl.as_ref().is_some_and(Acl::is_for_subtree));
+    let path = &new.path;
+    let is_protected = |acl: &Option<Acl>| acl.as_ref().is_some_and(Acl::is_for_subtree);
     if is_protected(&new.acl) && present.znodes.get(path).is_some_and(|old| !is_protected(&old.acl)) {
         return Err(unprotected(path));
     }

@@ -101,7 +101,7 @@ impl Present {
 
     /// The ACL of a new znode, if it is in a protected subtree.
     pub(crate) fn inherited<'a>(&'a self, path: &'a str) -> Option<&'a Acl> {
-        self.acls_at(path).next().filter(|_| self.acls_at(path).any(Acl::is_for_subtree))
+        if self.acls_at(path).any(Acl::is_for_subtree) { self.acls_at(path).next() } else { None }
     }
 
     pub(crate) fn belongs_to_others(&self, path: &str) -> bool {
@@ -128,14 +128,16 @@ impl Present {
         foreign.extend(znodes.is_empty().then(|| (root.to_owned(), Kept::Unreadable)));
 
         let mut returned = HashMap::<&str, u32>::new();
-        znodes.keys().filter_map(|path| parent_of(path)).for_each(|parent| *returned.entry(parent).or_default() += 1);
+        for parent in znodes.keys().filter_map(|path| parent_of(path)) {
+            *returned.entry(parent).or_default() += 1;
+        }
         for parent in znodes.values().filter(|it| it.stat.num_children > *returned.get(&*it.path).unwrap_or(&0)) {
             let mut after = Some(String::new());
             while let Some(name) = after {
                 let page = client.children(&parent.path).after(name).await?;
                 let paths = page.children.iter().map(|it| format!("{}/{}", parent.path.trim_end_matches('/'), it.name));
                 foreign.extend(paths.filter(|path| !znodes.contains_key(path)).map(|path| (path, Kept::Unreadable)));
-                after = page.children.last().filter(|_| page.more).map(|child| child.name.clone());
+                after = if page.more { page.children.last().map(|child| child.name.clone()) } else { None };
             }
         }
         Ok(Present { zxid: tree.zxid(), znodes, foreign, ..Present::default() })

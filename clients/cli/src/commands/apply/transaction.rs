@@ -110,8 +110,11 @@ impl Writer<'_> {
             .rehearse_steps(changes)
             .await
             .map_err(|error| Failure::Apply { made: 0, error })?;
+        if self.is_rehearsal {
+            return Ok(());
+        }
         let progress = progress_bar(changes.len());
-        for step in self.steps(changes).filter(|_| !self.is_rehearsal) {
+        for step in self.steps(changes) {
             self.send(step, &Opened::new())
                 .await
                 .map_err(|error| Failure::Apply { made: progress.position(), error })?;
@@ -122,7 +125,9 @@ impl Writer<'_> {
 
     /// Tries all that can be tried without the steps before it.
     async fn rehearse_steps(self, changes: &[Change<'_>]) -> Result<(), Error> {
-        let (mut new, mut tried, mut independent) = (BTreeMap::new(), HashSet::new(), Vec::new());
+        let mut new = BTreeMap::new();
+        let mut tried = HashSet::new();
+        let mut independent = Vec::new();
         for change in changes {
             let parent = parent_of(change.path()).unwrap_or_default();
             match change {
@@ -174,7 +179,8 @@ impl Writer<'_> {
 
     async fn send(self, changes: &[Change<'_>], opened: &Opened<'_>) -> Result<Outcome, Error> {
         let Some(first) = changes.first() else { return Ok(Outcome::Done) };
-        let (client, count) = (self.client, changes.len() + opened.len());
+        let client = self.client;
+        let count = changes.len() + opened.len();
         let bytes: usize = changes.iter().map(|change| self.bytes_of(change)).sum();
         let largest = changes.iter().filter_map(|change| Some(change.data()[1]?.len())).max().unwrap_or(0);
         if count > CHANGES_MAX || count > 1 && bytes > (4 * largest).clamp(BYTES_MAX, 4 * BYTES_MAX) {
@@ -232,8 +238,8 @@ fn parents_to_open<'a>(changes: &[Change<'a>], destination: &Destination<'_>) ->
     let new = || changes.iter().filter_map(|change| if let Change::Create(node) = change { Some(*node) } else { None });
     let acls: BTreeMap<&str, &Acl> = new().filter_map(|node| Some((&*node.path, node.acl.as_ref()?))).collect();
     let open = |path: &'a str| {
-        let (acl, has_new_top) =
-            (*acls.get(path)?, lineage_of(path).filter_map(|it| acls.get(it)).any(|it| it.is_for_subtree()));
+        let acl = *acls.get(path)?;
+        let has_new_top = lineage_of(path).filter_map(|it| acls.get(it)).any(|it| it.is_for_subtree());
         Some((path, FinalAcl { acl, is_inherited: has_new_top || destination.is_protected(path)? }))
     };
     new().filter_map(|node| open(parent_of(&node.path)?)).collect()

@@ -34,7 +34,8 @@ pub(super) struct Wanted {
 
 impl Wanted {
     pub(super) async fn read(client: &Client, options: &Apply) -> Result<Wanted, Failure> {
-        let (file, name) = (&options.source, options.source.display());
+        let file = &options.source;
+        let name = options.source.display();
         let is_directory = !options.reads_stdin() && file.is_dir();
         let patterns = shell_paths::with_translations(&options.exclude, is_directory.then_some(file));
         let mut exclusions = Exclusions::new(&patterns, options.gitignore)?;
@@ -108,7 +109,8 @@ fn read_file(file: &Path, limit: DataLimit<'_>, exclusions: &mut Exclusions) -> 
     if start.starts_with(ZIP) {
         return Err(describe_zip(file));
     }
-    let (has_files, input) = (archive::has_files(&start), start.as_slice().chain(rest));
+    let has_files = archive::has_files(&start);
+    let input = start.as_slice().chain(rest);
     let read = if has_files { archive::read(input, limit, exclusions) } else { export_file::read(input, limit) };
     Ok((read.map_err(|text| format!("{}: {text}", file.display()))?, has_files))
 }

@@ -125,7 +125,8 @@ impl Measurement {
         printer.line("")?;
         let connections = count_of(self.connections.into(), "connection");
         let callers = count_of(self.callers.into(), "caller");
-        let (znodes, value_bytes) = (count_of(self.znodes.into(), "znode"), self.value_bytes);
+        let znodes = count_of(self.znodes.into(), "znode");
+        let value_bytes = self.value_bytes;
         let seconds = self.elapsed.as_secs_f64();
         printer.line(&format!("{connections}, {callers} on each, {znodes} of {value_bytes} bytes, {seconds:.1} s"))?;
         for (reason, count) in &self.tally.errors {

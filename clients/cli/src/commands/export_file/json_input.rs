@@ -101,7 +101,8 @@ impl<'a> JsonInput<'a> {
         let mut failed_at = None;
         loop {
             let mut values = serde_json::Deserializer::from_slice(self.rest()).into_iter::<IgnoredAny>();
-            let (value, length) = (values.next(), values.byte_offset());
+            let value = values.next();
+            let length = values.byte_offset();
             // The end of the buffer can cut a number short, or cause an error that further input removes.
             match value {
                 Some(Ok(_)) if length < self.rest().len() || !self.read_more()? => return self.take(length),

@@ -41,7 +41,7 @@ impl Counters {
 
 fn number_in(path: &str) -> Option<u32> {
     let end = path.get(path.len().checked_sub(SEQUENCE_DIGITS)?..)?;
-    end.parse().ok().filter(|_| end.bytes().all(|byte| byte.is_ascii_digit()))
+    if end.bytes().all(|byte| byte.is_ascii_digit()) { end.parse().ok() } else { None }
 }
 
 impl ImportedZnode {
@@ -82,7 +82,9 @@ pub(crate) async fn prepare(client: &Client, nodes: &mut [ImportedZnode]) -> Res
             "warning: not all servers support copies of queues and containers, so new sequence numbers may be below \
              the copied ones, and empty containers stay: update the servers first",
         );
-        nodes.iter_mut().for_each(|node| node.counters = Counters::default());
+        for node in nodes.iter_mut() {
+            node.counters = Counters::default();
+        }
     }
     Ok(())
 }

@@ -85,7 +85,9 @@ impl Importer {
             let client = self.client.with_throwaway_password("import", &password.text);
             match client.who_am_i().await {
                 Ok(found) if found.identities.iter().any(is_personal) => {
-                    (self.client, self.password, identities) = (client, Some(password), found.identities);
+                    self.client = client;
+                    self.password = Some(password);
+                    identities = found.identities;
                 }
                 Err(error) if error.is_retryable() => return Err(error),
                 Ok(_) | Err(_) => {
@@ -122,7 +124,7 @@ impl Importer {
         let kept = entries.filter(|(at, entry)| *at < room || entry.scheme == "subtree").map(|(_, entry)| entry);
         let acl = Acl(kept.cloned().chain([self.own_entry.clone(), self.mark(self.overwrites)]).collect());
         // Others who share the caller's entry must not get at the data.
-        let data = node.data.clone().filter(|_| !self.personal.is_empty());
+        let data = if self.personal.is_empty() { None } else { node.data.clone() };
         ImportedZnode { data, ..node.clone() }.create(&self.client, Some(acl)).await.map(drop)
     }
 

@@ -21,8 +21,8 @@ pub(crate) struct Destination<'a> {
 impl<'a> Destination<'a> {
     /// Reads the ACLs at and above the znodes that have one in the file. With `are_new`, only the root may exist already.
     pub(crate) async fn read(client: &'a Client, nodes: &[ImportedZnode], are_new: bool) -> Result<Self, Error> {
-        let (outside, absolute) =
-            (&client.outside_chroot("/").0, |node: &ImportedZnode| client.outside_chroot(&node.path).1);
+        let outside = &client.outside_chroot("/").0;
+        let absolute = |node: &ImportedZnode| client.outside_chroot(&node.path).1;
         let with_acl: Vec<String> = nodes.iter().filter(|node| node.acl.is_some()).map(absolute).collect();
         let mut paths = lineages_of(with_acl.iter().map(String::as_str));
         for node in nodes.iter().filter(|node| are_new && node.path != "/") {
@@ -46,7 +46,7 @@ impl<'a> Destination<'a> {
     fn inherited(&self, path: &str, is_top: impl Fn(&Acl) -> bool) -> Option<&Acl> {
         let path = self.client.outside_chroot(path).1;
         let acls = || lineage_of(&path).filter_map(|path| self.existing.get(path));
-        acls().next().filter(|_| acls().any(is_top))
+        if acls().any(is_top) { acls().next() } else { None }
     }
 
     /// `None` if that depends on an ACL that the caller may not read.

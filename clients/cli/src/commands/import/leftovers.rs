@@ -38,14 +38,16 @@ enum Found {
 impl Leftovers {
     /// Fails unless the caller can finish the import.
     pub(super) async fn read(importer: &Importer, nodes: &[ImportedZnode], existing: Existing) -> Result<Self, Error> {
-        let (client, overwrites) = (&importer.client, existing == Existing::Overwrite);
+        let client = &importer.client;
+        let overwrites = existing == Existing::Overwrite;
         let mut leftovers = Leftovers::default();
         let Some(top) = nodes.iter().map(|node| &node.path).min() else { return Ok(leftovers) };
         if client.exists(top).consistency(Consistency::Linearizable).await.is_ok_and(|found| found.stat.is_none()) {
             return Ok(leftovers);
         }
         let parents = &parents_with_acl(nodes);
-        let heirs: HashSet<_> = heirs(nodes).into_iter().filter(|_| overwrites).map(|(_, heir)| heir).collect();
+        let heirs: HashSet<_> =
+            if overwrites { heirs(nodes).into_iter().map(|(_, heir)| heir).collect() } else { HashSet::new() };
         let doubtful = nodes.iter().filter(|node| importer.deferred.contains(&node.path) || heirs.contains(&node.path));
         let reads = doubtful.map(|node| async move {
             inspect(client, node, parents.contains(&node.path), overwrites).await.map(|found| (&*node.path, found))
@@ -83,7 +85,7 @@ async fn inspect(client: &Client, node: &ImportedZnode, is_parent: bool, overwri
     let results = client.multi_read().add(client.get(path)).add(client.acl(path)).send().await?.results;
     if let ([read, Ok(ReadResult::Acl(found))], Some(acl)) = (&results[..], &node.acl) {
         let lacks_data = found.stat.version == 0 && found.stat.data_length == 0;
-        let mark = mark_in(&found.acl).filter(|_| found.acl != *acl).cloned();
+        let mark = if found.acl == *acl { None } else { mark_in(&found.acl).cloned() };
         // As releases up to 0.1.4 leave it. Others may have put znodes there, so it must not come to look protected.
         let is_open = matches!(read, Ok(ReadResult::Znode(znode)) if znode.data.is_none())
             && found.acl == Acl::open()

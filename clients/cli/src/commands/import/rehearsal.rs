@@ -39,12 +39,16 @@ impl DataProbe {
             let size = bytes.min(2 * self.accepted).min(DATA_BYTES_MAX);
             let multi = client.multi().add(client.set("/", vec![0_u8; size])).add(client.check("/").not_exists());
             match refusal(multi.send().await, &[Reason::TooLarge])? {
-                None => (self.accepted, self.is_limit) = (size, size == DATA_BYTES_MAX && bytes > size),
+                None => {
+                    self.accepted = size;
+                    self.is_limit = size == DATA_BYTES_MAX && bytes > size;
+                }
                 Some(error) => {
                     // The message ends with "the maximum is 1048487".
                     let named = error.message().rsplit(' ').next().and_then(|word| word.parse().ok());
                     let named = named.filter(|named| (self.accepted..size).contains(named));
-                    (self.accepted, self.is_limit) = (named.unwrap_or(self.accepted), true);
+                    self.accepted = named.unwrap_or(self.accepted);
+                    self.is_limit = true;
                 }
             }
         }

@@ -34,7 +34,8 @@ impl Source {
         reader: impl FnOnce(&Path, DataLimit<'_>) -> Result<Contents, String> + Send + 'static,
     ) -> Result<Source, Failure> {
         let with_file_name = |text: String| Failure::Other(format!("{}: {text}", file.display()));
-        let (file, own) = (file.to_owned(), client.clone());
+        let file = file.to_owned();
+        let own = client.clone();
         let read = tokio::task::spawn_blocking(move || read_within_limit(&own, &file, reader)).await;
         let Contents { head, nodes } = read.map_err(|error| with_file_name(error.to_string()))??;
         let all = nodes.len();
@@ -77,7 +78,8 @@ fn read_within_limit(
     file: &Path,
     reader: impl FnOnce(&Path, DataLimit<'_>) -> Result<Contents, String>,
 ) -> Result<Contents, Failure> {
-    let (probe, failure) = (RefCell::new(DataProbe::new()), RefCell::new(None));
+    let probe = RefCell::new(DataProbe::new());
+    let failure = RefCell::new(None);
     let limit = |bytes| {
         let limit = Handle::current().block_on(probe.borrow_mut().limit_for(client, bytes));
         // The limit of 0 ends the reading.

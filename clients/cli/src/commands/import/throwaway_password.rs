@@ -45,6 +45,8 @@ impl ThrowawayPassword {
 
     pub(super) fn discard(&self) {
         // A password that no ACL names does no harm if it stays.
-        let _ = self.file.as_ref().map(fs::remove_file);
+        if let Some(file) = &self.file {
+            let _ = fs::remove_file(file);
+        }
     }
 }

@@ -88,7 +88,7 @@ impl Changes {
         let wanted = disk_history::Changes { top, recursive: true, through: Some(present.zxid), since };
         let ControlFlow::Continue(reach) = wanted.visit(client, add_page).await?;
         changes.is_complete = reach.covers(since);
-        changes.cut_at = Some(reach).filter(|_| !changes.is_complete);
+        changes.cut_at = if changes.is_complete { None } else { Some(reach) };
         let missing = present.missing_ancestors.iter().map(|ancestor| &ancestor.path);
         let new = present.ancestors.iter().filter(|(_, stat)| !since.includes(stat.czxid, stat.ctime_ms));
         for ancestor in missing.chain(new.map(|(path, _)| path)) {

@@ -29,18 +29,21 @@ const QUORUM_WAIT: Duration = Duration::from_secs(3);
 const SLOW_RUN: Duration = Duration::from_secs(10);
 
 pub(super) async fn run(client: &Client, watch: &Watch) -> Result<(), Failure> {
-    let (Watch { path, .. }, mut signals, mut client) = (watch, Signals::new()?, client.clone());
+    let Watch { path, .. } = watch;
+    let mut signals = Signals::new()?;
+    let mut client = client.clone();
     let saved = watch.state_file.as_ref().map(|file| state_file::read(file, path)).transpose()?.flatten();
     let probe = client.exists(path).consistency(Consistency::Linearizable).timeout(QUORUM_WAIT);
     let starts_old = (saved.is_some() || watch.may_be_old) && probe.await.is_err_and(|error| outage::is_outage(&error));
-    let due = saved.as_ref().filter(|_| starts_old);
+    let due = if starts_old { saved.as_ref() } else { None };
     if due.is_some() {
         print_message(format_args!("quorate: {path} is not current, starting with the saved state"));
     }
     // A cache could begin with a state from before this program's start, or before the saved one.
     if !starts_old || saved.is_some() {
         client = client.with_consistency(Consistency::Session);
-        let (mut servers, mut pause) = (pin!(outage::wait_for_servers(&client, path)), Duration::MAX);
+        let mut servers = pin!(outage::wait_for_servers(&client, path));
+        let mut pause = Duration::MAX;
         loop {
             if let Some(saved) = due {
                 pause = match run_once(watch, saved, &mut signals).await? {
@@ -67,7 +70,8 @@ pub(super) async fn run(client: &Client, watch: &Watch) -> Result<(), Failure> {
 }
 
 async fn follow(cache: &Cache, read: impl Fn() -> Znodes, watch: &Watch, mut signals: Signals) -> Result<(), Failure> {
-    let (mut states, mut last) = (cache.states(), None::<Znodes>);
+    let mut states = cache.states();
+    let mut last = None::<Znodes>;
     let is_denied = || cache.health().stale().is_some_and(|stale| stale.error.reason() == Reason::NoAuth);
     let mut pause = Duration::MAX;
     loop {
@@ -119,7 +123,9 @@ async fn run_once(watch: &Watch, input: &[u8], signals: &mut Signals) -> Result<
     let mut stdin = child.take_stdin().expect("standard input is a pipe");
     let mut feed = pin!(async move { stdin.write_all(input).await }.fuse());
     let mut timed_out = pin!(sleep(watch.exec_timeout.unwrap_or(Duration::MAX)).fuse());
-    let (started, mut slow, mut is_interrupted) = (Instant::now(), SLOW_RUN, false);
+    let started = Instant::now();
+    let mut slow = SLOW_RUN;
+    let mut is_interrupted = false;
     let code = loop {
         tokio::select! {
             code = child.wait() => break code?,
@@ -146,5 +152,6 @@ async fn run_once(watch: &Watch, input: &[u8], signals: &mut Signals) -> Result<
             watch.exec_retry.map_or("waiting for a change".to_owned(), |pause| format!("repeating it in {pause:?}"));
         print_message(format_args!("quorate: the command ended with exit code {code}; {next}"));
     }
-    Ok(if has_to_end { Break(code) } else { Continue(watch.exec_retry.filter(|_| code != 0).unwrap_or(Duration::MAX)) })
+    let retry = if code == 0 { None } else { watch.exec_retry };
+    Ok(if has_to_end { Break(code) } else { Continue(retry.unwrap_or(Duration::MAX)) })
 }

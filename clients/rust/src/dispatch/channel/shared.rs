@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::task::Waker;
 use std::time::Duration;
 
 use quorate_proto::v1;
@@ -94,7 +93,9 @@ impl Shared {
         // Before the callers are woken: a caller's next write then acknowledges the finished one, so that the servers
         // can delete its result.
         deferred.finished_ids.clear();
-        deferred.wakers.drain(..).for_each(Waker::wake);
+        for waker in deferred.wakers.drain(..) {
+            waker.wake();
+        }
     }
 
     /// Returns the error of a call that timed out before it was sent.

@@ -211,7 +211,9 @@ impl State {
         let call = self.calls.remove(id)?;
         self.release_memory();
         let Progress::Done(outcome) = call.progress else { return None };
-        let (operation, call_number, request_id) = (Some(call.operation), call.call_number, call.request_id);
+        let operation = Some(call.operation);
+        let call_number = call.call_number;
+        let request_id = call.request_id;
         Some(outcome.map_err(|error| FailedAttempt { error, operation, call_number, request_id }))
     }
 
@@ -235,7 +237,8 @@ impl State {
     /// slot map uses the same keys again, so a late reply could find another call.
     fn release_memory(&mut self) {
         if self.calls.is_empty() && self.pending_replies == 0 && self.calls.capacity() > IDLE_CAPACITY {
-            (self.calls, self.queue) = (SlotMap::new(), VecDeque::new());
+            self.calls = SlotMap::new();
+            self.queue = VecDeque::new();
         }
     }
 
@@ -457,7 +460,9 @@ impl State {
             }
         }
         requeued.sort_unstable_by_key(|(call_number, _)| std::cmp::Reverse(*call_number));
-        requeued.into_iter().for_each(|(_, id)| self.queue.push_front(id));
+        for (_, id) in requeued {
+            self.queue.push_front(id);
+        }
     }
 
     /// Ends the present stream, which the server has refused with this error. The queued calls fail if the error is

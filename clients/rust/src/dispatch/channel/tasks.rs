@@ -89,7 +89,8 @@ impl Outgoing {
 /// Opens a stream whenever there is none and the Channel has calls or a session.
 pub(super) async fn run_stream_task(guard: StreamTaskGuard) {
     let shared = &guard.0;
-    let (mut failures, mut is_refused) = (0, false);
+    let mut failures = 0;
+    let mut is_refused = false;
     loop {
         // The keep-alives of a session set the pace of its attempts after a refusal.
         while !shared.state.lock().has_queued_calls() && (shared.attachment.is_none() || is_refused) {
@@ -255,10 +256,13 @@ async fn run_stream(
             }
         }
     };
-    match SessionState::from_error(error.reason()).filter(|_| shared.attachment.is_some()) {
-        Some(state) => return StreamEnd::Session(state),
-        None if error.reason() == Reason::ConnectionLost => return StreamEnd::Lost(error),
-        None => {}
+    if shared.attachment.is_some()
+        && let Some(state) = SessionState::from_error(error.reason())
+    {
+        return StreamEnd::Session(state);
+    }
+    if error.reason() == Reason::ConnectionLost {
+        return StreamEnd::Lost(error);
     }
     let is_replaced = shared.credentials.try_replace(first_token.as_ref(), &error).await;
     if is_replaced { StreamEnd::TokenReplaced(error) } else { StreamEnd::Refused(error) }
@@ -301,7 +305,8 @@ fn dispatch(
 ) -> Option<StreamEnd> {
     // Before the replies are delivered: a caller's next read must not return an older state than these replies.
     shared.connections.record_header(connection, message.header.as_ref());
-    let (mut session_change, mut lacks_leader) = (None, false);
+    let mut session_change = None;
+    let mut lacks_leader = false;
     let now = Instant::now();
     let mut latest_sent_at = None;
     let mut state = shared.state.lock();

@@ -80,7 +80,10 @@ impl<'a> UnaryCalls<'a> {
         let (_, WireReply::KeepAlive(kept)) = reply? else { return Err(Error::unexpected_reply()) };
         let state = SessionState::from_wire(kept.state());
         self.shared.set_session_state(state);
-        state.error().filter(|_| state.is_final()).map_or(Ok(()), Err)
+        match state.error() {
+            Some(error) if state.is_final() => Err(error),
+            _ => Ok(()),
+        }
     }
 
     /// Limits the wait for the reply to a keep-alive request. Replies to other calls may come from other servers.

@@ -162,7 +162,9 @@ impl AcquireLock {
         self.message.keep_place = started.elapsed() < self.wait;
         let mut outcome = self.call(started, Duration::ZERO).await;
         drop(unfinished);
-        self.options.request_id.iter_mut().for_each(|id| id.acknowledged_through = 0);
+        if let Some(id) = &mut self.options.request_id {
+            id.acknowledged_through = 0;
+        }
         let is_waiting = fails_with(&outcome, Error::LOCK_HELD);
         place.has_joined = is_waiting || outcome.as_ref().is_err_and(Error::maybe_applied);
         let can_continue = |error: &Error| error.reason_name() == Error::LOCK_HELD || error.is_retryable();
@@ -186,7 +188,8 @@ impl AcquireLock {
         let acquired = attempts.send(|transport, remaining| {
             // A wait above the limit is refused however long the connection has taken.
             let wait_ms = millis(if wait > WAIT_MAX { wait } else { wait_until - Instant::now() });
-            let (path, delay) = (client.root.to_server(message.path.clone()), started.elapsed());
+            let path = client.root.to_server(message.path.clone());
+            let delay = started.elapsed();
             let message =
                 v1::AcquireRequest { path, wait_ms, options: client.wire_options(options), ..message.clone() };
             transport
@@ -253,7 +256,8 @@ impl Drop for Place {
         let (Some(hold), session) = (self.hold.take(), self.session.clone()) else { return };
         let has_joined = self.has_joined;
         self.runtime.spawn(async move {
-            let (mut client, mut failures) = (session.client.clone(), 0);
+            let mut client = session.client.clone();
+            let mut failures = 0;
             while !session.has_ended()
                 && let Err(error) = client.release_lock(&hold).await
             {

@@ -43,7 +43,8 @@ pub(super) struct Answered<T> {
 
 impl<'a> Attempts<'a> {
     pub(super) fn new(client: &'a Client, effect: Effect, timeout: Option<Duration>) -> Attempts<'a> {
-        let (connections, deadline) = (client.core.call_connections(), client.core.deadline(timeout));
+        let connections = client.core.call_connections();
+        let deadline = client.core.deadline(timeout);
         Attempts { client, connections, effect, wait_until: Instant::now(), deadline }
     }
 
@@ -59,7 +60,8 @@ impl<'a> Attempts<'a> {
         call: impl Fn(AuthorizedTransport, Duration) -> C,
     ) -> Result<Answered<T>, Error> {
         let Attempts { client: Client { core, root, .. }, effect, deadline, .. } = self;
-        let (mut failures, mut in_doubt) = (0, false);
+        let mut failures = 0;
+        let mut in_doubt = false;
         loop {
             let mut token = None;
             let error = match self.attempt(&call, &mut token).await {
@@ -69,7 +71,8 @@ impl<'a> Attempts<'a> {
             // These two state the outcome of all copies.
             let is_settled = matches!(error.reason_name(), Error::LOCK_HELD | Error::LOCK_LOST);
             let error = if in_doubt && !is_settled { error.in_doubt() } else { error };
-            (failures, in_doubt) = (failures + 1, error.maybe_applied());
+            failures += 1;
+            in_doubt = error.maybe_applied();
             if in_doubt && effect == Effect::EachTime {
                 return Err(error.without_unsafe_retry_delay());
             }

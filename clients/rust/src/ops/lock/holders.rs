@@ -122,7 +122,8 @@ impl ObserveLock {
     pub fn follow_with_health(self) -> (BoxStream<'static, Result<Holders, Error>>, Health) {
         let warn = || WhenStale::Warn(format!("the leader of {}", self.path));
         let upkeep = Upkeep::new(if self.fail_when_stale { WhenStale::Fail } else { warn() });
-        let (lease, health) = (self.client.core.watch_connections.lease(), upkeep.health());
+        let lease = self.client.core.watch_connections.lease();
+        let health = upkeep.health();
         let follower = Follower { call: self, lease, opened: None, last: None };
         let states = stream::try_unfold((follower, upkeep), |(mut follower, upkeep)| async move {
             let holders = upkeep.supervise(pin!(follower.next(&upkeep))).await?;
@@ -159,7 +160,8 @@ impl ObserveLock {
             data: holder.data,
             session_id: holder.session_id,
         };
-        let (header, holders) = (header.unwrap_or_default(), holders.into_iter().map(holder).collect());
+        let header = header.unwrap_or_default();
+        let holders = holders.into_iter().map(holder).collect();
         Holders { zxid: header.zxid, timeline: Timeline::of(&header), holders, waiting, more_holders }
     }
 }

@@ -77,12 +77,17 @@ pub(super) async fn follow(
     endpoint: impl Fn(&str) -> Result<Endpoint, transport::Error>,
     pool: watch::Sender<Pool>,
 ) {
-    let (mut cache, mut tasks) = (CachedChildren::start(&client, &path), BTreeMap::<Arc<str>, Task>::new());
-    let (mut grace_ends, mut reported) = (None, BTreeSet::new());
+    let mut cache = CachedChildren::start(&client, &path);
+    let mut tasks = BTreeMap::<Arc<str>, Task>::new();
+    let mut grace_ends = None;
+    let mut reported = BTreeSet::new();
     loop {
-        let (mut states, mut health) = (cache.states(), cache.health().states());
-        let (state, stale) = (states.borrow_and_update().clone(), health.borrow_and_update().clone());
-        let (mut listed, mut skipped) = (BTreeMap::<Arc<str>, Endpoint>::new(), BTreeSet::new());
+        let mut states = cache.states();
+        let mut health = cache.health().states();
+        let state = states.borrow_and_update().clone();
+        let stale = health.borrow_and_update().clone();
+        let mut listed = BTreeMap::<Arc<str>, Endpoint>::new();
+        let mut skipped = BTreeSet::new();
         for instance in cache.all() {
             let address = address_in(instance.data.as_deref().unwrap_or_default()).map_err(str::to_owned);
             match address.and_then(|address| Ok((endpoint(&address).map_err(describe)?, address))) {
@@ -90,7 +95,9 @@ pub(super) async fn follow(
                 Err(cause) => skipped.extend([format!("{}: {cause}", instance.path)]),
             }
         }
-        skipped.difference(&reported).for_each(|cause| tracing::warn!(cause, "instance skipped"));
+        for cause in skipped.difference(&reported) {
+            tracing::warn!(cause, "instance skipped");
+        }
         let vacancy = match (stale.map(|stale| stale.error), skipped.first()) {
             (Some(error), _) if error.is_retryable() => format!("Quorate unreachable, so {path} is unknown: {error}"),
             (Some(error), _) => format!("not allowed to list {path}: {error}"),
@@ -124,7 +131,8 @@ pub(super) async fn follow(
 
 async fn stay_connected(address: Arc<str>, endpoint: Endpoint, pool: watch::Sender<Pool>) {
     let limit = endpoint.get_connect_timeout().unwrap_or(CONNECT_TIMEOUT);
-    let (endpoint, mut failures) = (endpoint.connect_timeout(limit), 0);
+    let endpoint = endpoint.connect_timeout(limit);
+    let mut failures = 0;
     loop {
         // The endpoint's own limit leaves out the handshakes.
         let link = match timeout(limit, endpoint.connect()).await {

@@ -56,7 +56,8 @@ async fn persistent_ephemeral_does_not_wait_for_its_own_znode() {
     {
         let mut state = fake.state.lock();
         let (_, stat) = state.znodes.get_mut("/a").expect("exists");
-        (stat.czxid, stat.ephemeral_owner) = (stat.czxid + 1, 1);
+        stat.czxid += 1;
+        stat.ephemeral_owner = 1;
     }
     tokio::time::timeout(DELAY, ephemeral.present()).await.expect("in time").expect("present");
 }

@@ -58,8 +58,10 @@ async fn disconnected_leader_drops_its_work_in_time() {
     let session = session(&fake).await;
     let elector = LeaderElector::new(&session, "/elector");
     assert_eq!(elector.lead(|fence| async move { fence.token() > 0 }).await, Ok(true));
-    let (marker, started) = (Arc::new(()), Arc::new(tokio::sync::Notify::new()));
-    let (marker_of_work, work_started) = (Arc::clone(&marker), Arc::clone(&started));
+    let marker = Arc::new(());
+    let started = Arc::new(tokio::sync::Notify::new());
+    let marker_of_work = Arc::clone(&marker);
+    let work_started = Arc::clone(&started);
     let leading = elector.lead(|_| async move {
         let _marker = marker_of_work;
         work_started.notify_one();
@@ -132,7 +134,8 @@ async fn dropped_recipes_report_their_end() {
     let member = PersistentEphemeral::start(&session, "/group/me", "", TIMEOUT);
     latch.wait().await.expect("no other contender");
     member.present().await.expect("no other contender");
-    let (mut leaderships, mut presences) = (latch.leaderships(), member.presences());
+    let mut leaderships = latch.leaderships();
+    let mut presences = member.presences();
     drop((latch, member));
     leaderships.wait_for(|leadership| matches!(leadership, Leadership::Ended(_))).await.expect("the end is reported");
     presences.wait_for(|presence| matches!(presence, Presence::Ended(_))).await.expect("the end is reported");

@@ -55,7 +55,8 @@ async fn cancelled_acquire_leaves_no_znode() {
             let fake = FakeEnsemble::default();
             let holder = session(&fake).await;
             let waiter = session(&fake).await;
-            let (lock_of_holder, lock_of_waiter) = (Lock::new(&holder, "/lock"), Lock::new(&waiter, "/lock"));
+            let lock_of_holder = Lock::new(&holder, "/lock");
+            let lock_of_waiter = Lock::new(&waiter, "/lock");
             let guard = if is_free { None } else { Some(lock_of_holder.acquire().await.expect("no other contender")) };
             fake.state.lock().faults.push_back(fault);
             let acquired = poll_times(polls, lock_of_waiter.acquire()).await;
@@ -194,7 +195,8 @@ async fn deleting_the_znode_stops_work_under_the_guard() {
 #[tokio::test(start_paused = true)]
 async fn closed_session_ends_waiting() {
     let fake = FakeEnsemble::default();
-    let (holder, waiter) = (session(&fake).await, session(&fake).await);
+    let holder = session(&fake).await;
+    let waiter = session(&fake).await;
     let _guard = Lock::new(&holder, "/lock").acquire().await.expect("no other contender");
     let lock = Lock::new(&waiter, "/lock");
     let mut waiting = Box::pin(lock.acquire());
@@ -211,7 +213,8 @@ async fn holder_reacquires_a_reentrant_lock() {
     let holder = ReentrantLock::new(Lock::new(&session, "/lock"));
     let other_holder = ReentrantLock::new(Lock::new(&session, "/lock"));
     let (outer, inner) = tokio::join!(holder.acquire(), holder.acquire());
-    let (outer, inner) = (outer.expect("acquired"), inner.expect("acquired again"));
+    let outer = outer.expect("acquired");
+    let inner = inner.expect("acquired again");
     assert_eq!((outer.token(), queue(&fake).len()), (inner.token(), 1));
     let mut waiting = Box::pin(other_holder.acquire());
     assert!(poll_times(150, &mut waiting).await.is_none());

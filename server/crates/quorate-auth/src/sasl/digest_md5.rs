@@ -102,7 +102,9 @@ impl DigestResponse {
     pub(crate) fn new(challenge: &[u8], digest_uri: &str, user: &str, password: &str) -> Option<DigestResponse> {
         let directives = directives::parse(challenge)?;
         let value = |name: &str| std::str::from_utf8(directives.get(name.as_bytes())?).ok();
-        let (realm, nonce, client_nonce) = (value("realm")?, value("nonce")?, Challenge::new().ok()?.nonce);
+        let realm = value("realm")?;
+        let nonce = value("nonce")?;
+        let client_nonce = Challenge::new().ok()?.nonce;
         let inputs = ProofInputs {
             user,
             realm,
@@ -153,7 +155,8 @@ impl ProofInputs<'_> {
         let mut session: Vec<&[u8]> = vec![&password_hash[..], self.nonce, self.client_nonce];
         session.extend(self.authorization_id);
         let method: &[u8] = if prover == Prover::Client { b"AUTHENTICATE" } else { b"" };
-        let (session, request) = (hex_hash(&session), hex_hash(&[method, self.digest_uri.as_bytes()]));
+        let session = hex_hash(&session);
+        let request = hex_hash(&[method, self.digest_uri.as_bytes()]);
         hex_hash(&[
             session.as_bytes(),
             self.nonce,

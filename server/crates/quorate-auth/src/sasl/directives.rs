@@ -37,7 +37,8 @@ fn split_at_first(text: &[u8], separator: u8) -> (&[u8], Option<&[u8]>) {
 
 /// Reads a quoted value, from the byte after its opening quote. Also returns what follows the next comma.
 fn read_quoted(text: &[u8]) -> Option<(Vec<u8>, Option<&[u8]>)> {
-    let (mut value, mut bytes) = (Vec::new(), text.iter());
+    let mut value = Vec::new();
+    let mut bytes = text.iter();
     loop {
         match *bytes.next()? {
             b'"' => break,

@@ -92,7 +92,8 @@ mod tests {
 
     #[test]
     fn each_exchange_has_another_challenge() {
-        let (mut exchange, users) = (SaslExchange::default(), users());
+        let mut exchange = SaslExchange::default();
+        let users = users();
         let mut challenge = || {
             let Ok(Step::Continue { token }) = exchange.handle(b"", &users) else { panic!("no challenge") };
             // Ends the exchange.
@@ -104,7 +105,8 @@ mod tests {
 
     #[test]
     fn other_mechanisms_have_a_clear_error() {
-        let (mut exchange, users) = (SaslExchange::default(), users());
+        let mut exchange = SaslExchange::default();
+        let users = users();
         assert_eq!(exchange.handle(b"\x60\x82\x02\x6f\x06\x09", &users), Err(SaslError::NoKeytab));
         assert_eq!(exchange.handle(&[ticket::TAG; ticket::TOKEN_BYTES_MAX + 1], &users), Err(SaslError::Length));
         assert_eq!(exchange.handle(b"\0bob\0secret", &users), Err(SaslError::Syntax));

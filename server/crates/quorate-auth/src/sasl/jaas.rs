@@ -108,7 +108,8 @@ enum Content {
 
 /// Splits a text in the same way as Java (`java.io.StreamTokenizer`).
 fn tokenize(text: &str) -> Vec<Token> {
-    let (mut tokens, mut line) = (Vec::new(), 1);
+    let mut tokens = Vec::new();
+    let mut line = 1;
     let mut chars = text.chars().peekable();
     while let Some(first) = chars.next() {
         let content = match first {
@@ -143,7 +144,8 @@ fn skip_comment(chars: &mut Peekable<Chars<'_>>) -> usize {
         while chars.next_if(|next| *next != '\n').is_some() {}
         return 0;
     }
-    let (mut breaks, mut previous) = (0, ' ');
+    let mut breaks = 0;
+    let mut previous = ' ';
     for next in chars {
         if (previous, next) == ('*', '/') {
             break;

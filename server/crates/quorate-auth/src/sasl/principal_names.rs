@@ -75,9 +75,11 @@ impl PrincipalNames {
         }
         let unfit = || format!("no ACL can name {principal:?}: use a principal NAME@REALM or NAME/HOST@REALM");
         let found = PRINCIPAL.captures(principal).ok_or_else(unfit)?;
-        let (host, realm) = (found.get(2).map(|host| host.as_str()), &found[3]);
+        let host = found.get(2).map(|host| host.as_str());
+        let realm = &found[3];
         let parts: Vec<&str> = [realm, &found[1]].into_iter().chain(host).collect();
-        let (mut short, default_realm) = (None, self.default_realm.as_deref().or(default_realm));
+        let mut short = None;
+        let default_realm = self.default_realm.as_deref().or(default_realm);
         for rule in self.parse_rules()? {
             // A name that is too long would be stored in ACLs, and match none of the existing ones.
             if matches!(rule, Rule::Default) && default_realm.is_none() && (self.removes_host || self.removes_realm) {
@@ -90,7 +92,7 @@ impl PrincipalNames {
         }
         let name = match short.filter(|short| !short.is_empty() && !short.contains(['/', '@'])) {
             Some(short) => {
-                let host = host.filter(|_| !self.removes_host).map(|host| format!("/{host}"));
+                let host = if self.removes_host { None } else { host.map(|host| format!("/{host}")) };
                 let realm = (!self.removes_realm).then(|| format!("@{realm}"));
                 [Some(short), host, realm].into_iter().flatten().collect()
             }
@@ -100,7 +102,8 @@ impl PrincipalNames {
     }
 
     fn parse_rules(&self) -> Result<Vec<Rule>, String> {
-        let (mut rules, mut rest) = (Vec::new(), self.rules.as_deref().unwrap_or("DEFAULT").trim());
+        let mut rules = Vec::new();
+        let mut rest = self.rules.as_deref().unwrap_or("DEFAULT").trim();
         while !rest.is_empty() {
             let invalid = |reason: &str| format!("security.auth_to_local is invalid at {rest:?}: {reason}");
             let found = RULE.captures(rest).ok_or_else(|| invalid("write DEFAULT or RULE:[N:FORMAT](FILTER)s/A/B/"))?;
@@ -168,7 +171,8 @@ mod tests {
     use super::*;
 
     fn name(rules: &str, principal: &str) -> Result<String, String> {
-        let (rules, default_realm) = (Some(rules.to_owned()), Some("HERE".to_owned()));
+        let rules = Some(rules.to_owned());
+        let default_realm = Some("HERE".to_owned());
         PrincipalNames { rules, default_realm, removes_host: true, removes_realm: true }.name(principal, Some("THERE"))
     }
 

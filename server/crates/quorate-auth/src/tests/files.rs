@@ -138,7 +138,8 @@ async fn new_auth_file_throttles_no_known_token() {
         subjects.map(token).collect::<Vec<String>>()
     };
     // A connection may verify 100 unknown tokens a second.
-    let (known, unknown) = (tokens(0..300), tokens(300..600));
+    let known = tokens(0..300);
+    let unknown = tokens(300..600);
     assert!(known.iter().all(|token| verify(&authenticator, token).is_ok()));
     let hash = authenticator.file_hash().unwrap();
     dir.write("auth.toml", "[issuer.test]\nkeys = \"keys.json\"\nlifetime_max = \"2h\"");

@@ -86,13 +86,15 @@ impl KeyServer {
 
 #[tokio::test]
 async fn keys_are_found_by_discovery() {
-    let (server, signer) = (KeyServer::start().await, Signer::ed25519());
+    let server = KeyServer::start().await;
+    let signer = Signer::ed25519();
     let issuer = server.url("/realm");
     let configuration = json!({"issuer": issuer, "jwks_uri": server.url("/keys")});
     server.respond("/realm/.well-known/openid-configuration", "200 OK", configuration);
     server.publish("/keys", &signer);
     let dir = AuthDir::new(&format!("[issuer.corp]\nissuer = \"{issuer}\"\n"));
-    let (authenticator, budget) = (dir.load().unwrap(), VerificationBudget::default());
+    let authenticator = dir.load().unwrap();
+    let budget = VerificationBudget::default();
     let token = signer.token(&json!({}), &json!({"iss": issuer}));
     let early = authenticator.verify_now(&token, &budget);
     assert!(matches!(early, Err(TokenError::KeysUnavailable(issuer)) if issuer == "corp"));
@@ -157,8 +159,8 @@ async fn start_authenticator(server: &KeyServer, signer: &Signer) -> (AuthDir, A
 
 #[tokio::test]
 async fn new_key_is_found_soon_after_a_stranger_s_token() {
-    let (server, [older, newer]) =
-        (KeyServer::start().await, [Signer::ed25519(), Signer::rsa("RS256", &RSA_PKCS1_SHA256)]);
+    let server = KeyServer::start().await;
+    let [older, newer] = [Signer::ed25519(), Signer::rsa("RS256", &RSA_PKCS1_SHA256)];
     server.publish("/keys", &older);
     let (_dir, authenticator) = start_authenticator(&server, &older).await;
     let budget = VerificationBudget::default();
@@ -173,10 +175,12 @@ async fn new_key_is_found_soon_after_a_stranger_s_token() {
 
 #[tokio::test]
 async fn unknown_key_is_not_wrong_while_the_issuer_is_down() {
-    let (server, signer) = (KeyServer::start().await, Signer::ed25519());
+    let server = KeyServer::start().await;
+    let signer = Signer::ed25519();
     server.publish("/keys", &signer);
     let (_dir, authenticator) = start_authenticator(&server, &signer).await;
-    let (budget, start) = (VerificationBudget::default(), Instant::now());
+    let budget = VerificationBudget::default();
+    let start = Instant::now();
     server.respond("/keys", "503 Service Unavailable", "");
     let unknown = signer.token(&json!({"kid": "newer"}), &json!({}));
     for _ in 0..3 {
@@ -189,8 +193,8 @@ async fn unknown_key_is_not_wrong_while_the_issuer_is_down() {
 
 #[tokio::test]
 async fn tokens_of_a_withdrawn_key_are_refused_at_once() {
-    let (server, [older, newer]) =
-        (KeyServer::start().await, [Signer::ed25519(), Signer::rsa("RS256", &RSA_PKCS1_SHA256)]);
+    let server = KeyServer::start().await;
+    let [older, newer] = [Signer::ed25519(), Signer::rsa("RS256", &RSA_PKCS1_SHA256)];
     server.publish("/keys", &older);
     let (_dir, authenticator) = start_authenticator(&server, &older).await;
     server.publish("/keys", &newer);
@@ -202,10 +206,13 @@ async fn tokens_of_a_withdrawn_key_are_refused_at_once() {
 
 #[tokio::test]
 async fn restarted_server_uses_the_last_keys_for_a_day() {
-    let (server, signer, dir) = (KeyServer::start().await, Signer::ed25519(), AuthDir::new(""));
+    let server = KeyServer::start().await;
+    let signer = Signer::ed25519();
+    let dir = AuthDir::new("");
     dir.write("auth.toml", &format!("[issuer.test]\nkeys = \"{}\"\n", server.url("/keys")));
     let load = || Authenticator::load_for_server(&dir.path("auth.toml"), dir.0.path(), false).unwrap();
-    let (token, budget) = (signer.token(&json!({}), &json!({})), VerificationBudget::default());
+    let token = signer.token(&json!({}), &json!({}));
+    let budget = VerificationBudget::default();
     assert!(matches!(load().verify_now(&token, &budget), Err(TokenError::KeysUnavailable(_))));
 
     server.publish("/keys", &signer);
@@ -229,7 +236,9 @@ async fn restarted_server_uses_the_last_keys_for_a_day() {
 
 #[tokio::test]
 async fn restarted_server_uses_the_rest_of_a_faulty_list_even_without_its_token_file() {
-    let (server, signer, dir) = (KeyServer::start().await, Signer::ed25519(), AuthDir::new(""));
+    let server = KeyServer::start().await;
+    let signer = Signer::ed25519();
+    let dir = AuthDir::new("");
     dir.write("auth.toml", &format!("[issuer.test]\nkeys = '{}'\nkeys_token_file = 'token'", server.url("/keys")));
     dir.write("token", "token");
     dir.write_keys(std::slice::from_ref(&signer));
@@ -257,7 +266,8 @@ fn remote_keys(server: &KeyServer, known: Option<Arc<KeySet>>) -> RemoteKeys {
 
 #[tokio::test]
 async fn last_usable_keys_stay() {
-    let (server, signer) = (KeyServer::start().await, Signer::ed25519());
+    let server = KeyServer::start().await;
+    let signer = Signer::ed25519();
     let keys = remote_keys(&server, None);
     assert!(keys.fetch().await.has_failed && keys.current().is_none());
     server.publish("/keys", &signer);
@@ -277,7 +287,8 @@ async fn last_usable_keys_stay() {
 
 #[tokio::test]
 async fn callback_is_called_only_for_different_keys() {
-    let (server, signer) = (KeyServer::start().await, Signer::ed25519());
+    let server = KeyServer::start().await;
+    let signer = Signer::ed25519();
     server.publish("/keys", &signer);
     let earlier = remote_keys(&server, None);
     assert!(!earlier.fetch().await.has_failed);
@@ -313,7 +324,8 @@ async fn key_may_be_in_keys_that_were_fetched_meanwhile() {
 #[tokio::test]
 async fn token_without_key_id_may_have_a_newer_key() {
     crypto::install();
-    let (server, signer) = (KeyServer::start().await, Signer::ed25519());
+    let server = KeyServer::start().await;
+    let signer = Signer::ed25519();
     server.publish("/keys", &signer);
     let fetched = Arc::new(remote_keys(&server, None));
     assert!(!fetched.fetch().await.has_failed);
@@ -385,10 +397,13 @@ async fn discovery_requires_the_configured_issuer() {
 
 #[tokio::test]
 async fn only_the_configured_server_gets_the_token() {
-    let (server, other, dir) = (KeyServer::start().await, KeyServer::start().await, AuthDir::new(""));
+    let server = KeyServer::start().await;
+    let other = KeyServer::start().await;
+    let dir = AuthDir::new("");
     other.publish("/keys", &Signer::ed25519());
     server.respond("/openid", "200 OK", json!({"issuer": "a", "jwks_uri": other.url("/keys")}));
-    let (openid_issuer, token_file) = (Some("a".to_owned()), Some(dir.path("token")));
+    let openid_issuer = Some("a".to_owned());
+    let token_file = Some(dir.path("token"));
     let location = KeyLocation { openid_issuer, token_file, ..server.location("/openid") };
     assert!(location.check_files().unwrap_err().to_string().contains("token"));
     dir.write("token", "first\n");
@@ -405,7 +420,8 @@ async fn only_the_configured_server_gets_the_token() {
 
 #[tokio::test]
 async fn empty_list_withdraws_all_keys_and_an_error_page_none() {
-    let (server, status) = (KeyServer::start().await, FileStatus::default());
+    let server = KeyServer::start().await;
+    let status = FileStatus::default();
     let keys = RemoteKeys::new("corp", server.location("/keys"), None, None, &status);
     let valid = json!({"keys": [Signer::ed25519().jwk()]}).to_string();
     for (body, has_keys) in

@@ -115,7 +115,8 @@ fn groups_that_cannot_be_tenants_are_left_out() {
 fn caller_chooses_among_its_tenants_and_super_user_among_all() {
     let deletion = TenantChange::Delete { name: name("old") };
     let registry = registry(&[create("shop"), create("bank"), suspend("bank"), create("old"), deletion]);
-    let (znodes, shop) = (Scopes::ZNODE_READ, Ok(Some("shop")));
+    let znodes = Scopes::ZNODE_READ;
+    let shop = Ok(Some("shop"));
     for (names, scopes, requested, expected) in [
         ("", znodes, None, Ok(None)),
         ("", znodes, Some("shop"), Err(("other_tenant", None))),
@@ -168,8 +169,10 @@ fn revocation_applies_only_to_earlier_tokens() {
         verify(&authenticator, &signers[0].token(&json!({}), &claims)).unwrap()
     };
     let in_shop = |issued: u64| json!({"tenant": "shop", "iat": issued});
-    let (old, new) = (token("me", in_shop(now - 10)), token("me", in_shop(now + 20)));
-    let (other, operator) = (token("other", in_shop(now - 10)), token("me", json!({"scope": "cluster:read"})));
+    let old = token("me", in_shop(now - 10));
+    let new = token("me", in_shop(now + 20));
+    let other = token("other", in_shop(now - 10));
+    let operator = token("me", json!({"scope": "cluster:read"}));
 
     let is_revoked = |registry: &Tenants, token: &VerifiedToken| match tenant::check(
         Some(registry),

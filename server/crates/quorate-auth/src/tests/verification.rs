@@ -24,7 +24,8 @@ fn each_algorithm_is_verified() {
 #[test]
 fn valid_variants_are_accepted() {
     let signers = [Signer::ed25519()];
-    let (authenticator, now) = (authenticator(&signers, ""), claims::now());
+    let authenticator = authenticator(&signers, "");
+    let now = claims::now();
     for (header, claims) in [
         (json!({"typ": null}), json!({})),
         (json!({"typ": "at+jwt"}), json!({})),
@@ -88,7 +89,8 @@ fn each_check_refuses_tokens() {
     // With two keys, a token has to name its key.
     let signers = [Signer::ed25519(), Signer::ecdsa("ES256", &ECDSA_P256_SHA256_FIXED_SIGNING)];
     let authenticator = authenticator(&signers, "");
-    let (now, day) = (claims::now(), 24 * 3_600);
+    let now = claims::now();
+    let day = 24 * 3_600;
     let roles = |count: usize| (0..count).map(|number| format!("role-{number}")).collect::<Vec<String>>();
     for (header, claims, part) in [
         (json!({"typ": "JOSE"}), json!({}), "its type is \"JOSE\""),
@@ -145,7 +147,8 @@ fn signature_must_be_of_the_named_key() {
 
     // The signature of other claims.
     let [token, other] = ["me", "admin"].map(|subject| signers[0].token(&json!({}), &json!({"sub": subject})));
-    let (content, signature) = (other.rsplit_once('.').unwrap().0, token.rsplit_once('.').unwrap().1);
+    let content = other.rsplit_once('.').unwrap().0;
+    let signature = token.rsplit_once('.').unwrap().1;
     let forged = format!("{content}.{signature}");
     assert!(matches!(verify(&authenticator, &forged), Err(TokenError::Invalid(_))));
 }
@@ -180,7 +183,8 @@ fn identity_of_the_super_user_fits_into_a_full_list() {
 #[test]
 fn known_tokens_need_no_budget() {
     let signers = [Signer::ed25519()];
-    let (authenticator, budget) = (authenticator(&signers, ""), VerificationBudget::default());
+    let authenticator = authenticator(&signers, "");
+    let budget = VerificationBudget::default();
     let token = signers[0].token(&json!({}), &json!({}));
     let verified = authenticator.verify_now(&token, &budget).unwrap();
     let refusals = (0..300).map(|_| authenticator.verify_now("a.b.c", &budget).unwrap_err());
@@ -193,7 +197,8 @@ fn known_tokens_need_no_budget() {
 #[test]
 fn expired_tokens_need_no_budget() {
     let signers = [Signer::ed25519()];
-    let (authenticator, budget) = (authenticator(&signers, ""), VerificationBudget::default());
+    let authenticator = authenticator(&signers, "");
+    let budget = VerificationBudget::default();
     let expired = signers[0].token(&json!({}), &json!({"exp": claims::now() - 31}));
     for _ in 0..300 {
         assert!(matches!(authenticator.verify_now(&expired, &budget), Err(TokenError::Expired)));

@@ -87,7 +87,7 @@ pub(crate) fn is_kept(role: &str, wanted: Option<&[String]>) -> bool {
 /// Returns the scopes at a JSON pointer, each after `prefix`: a list, or a string with spaces between the scopes
 /// (RFC 8693). Instead of `scope`, some identity providers write [`SCP`].
 pub(crate) fn scopes(claims: &Value, pointer: &str, prefix: &str) -> Result<Scopes, String> {
-    let also = claims.get(SCP).filter(|_| pointer == SCOPE_CLAIM);
+    let also = if pointer == SCOPE_CLAIM { claims.get(SCP) } else { None };
     let texts = strings(claims, pointer)?.into_iter().chain(strings_in(also));
     Ok(texts.flat_map(str::split_whitespace).filter_map(|name| Scopes::parse(name.strip_prefix(prefix)?)).collect())
 }
@@ -112,7 +112,8 @@ pub(crate) fn tenants(claims: &Value, pointer: &str, prefix: Option<&str>) -> Re
     let entries = strings(claims, pointer)?;
     let mut tenants: Vec<TenantName> = entries.iter().copied().filter_map(tenant).collect();
     if tenants.is_empty() && !entries.is_empty() {
-        let (entries, prefix) = (quote(&Value::from(entries)), prefix.unwrap_or_default());
+        let entries = quote(&Value::from(entries));
+        let prefix = prefix.unwrap_or_default();
         return Err(format!(
             "its claim at {pointer} has {entries}, but no tenant: that would be {prefix}NAME, with a NAME of lowercase \
              letters, digits and `-`"

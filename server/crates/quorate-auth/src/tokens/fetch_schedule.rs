@@ -127,9 +127,12 @@ mod tests {
 
     /// Runs a schedule whose fetches take 0.1 s. Returns it, the number of finished fetches, and whether they fail.
     fn start(has_failed: bool) -> (Arc<FetchSchedule>, Arc<AtomicU32>, Arc<AtomicBool>) {
-        let (schedule, count) = (Arc::new(FetchSchedule::new()), Arc::new(AtomicU32::new(0)));
+        let schedule = Arc::new(FetchSchedule::new());
+        let count = Arc::new(AtomicU32::new(0));
         let has_failed = Arc::new(AtomicBool::new(has_failed));
-        let (running, counted, result) = (Arc::clone(&schedule), Arc::clone(&count), Arc::clone(&has_failed));
+        let running = Arc::clone(&schedule);
+        let counted = Arc::clone(&count);
+        let result = Arc::clone(&has_failed);
         tokio::spawn(async move {
             let fetch = || async {
                 time::sleep(Duration::from_millis(100)).await;
@@ -178,7 +181,8 @@ mod tests {
             time::sleep(PAUSE_MAX + QUIET_TIME).await;
         }
         for _ in 0..2 {
-            let (ended, start) = (schedule.ended(), Instant::now());
+            let ended = schedule.ended();
+            let start = Instant::now();
             schedule.request();
             assert!(schedule.wait(ended).await && start.elapsed() < Duration::from_secs(2), "{:?}", start.elapsed());
         }

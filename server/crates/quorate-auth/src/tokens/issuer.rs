@@ -93,7 +93,9 @@ impl Issuer {
                 Keys::File(NamedFile::load(path, status, faults, in_use, KeySet::read, KeySet::salvage)?)
             }
             KeySource::Remote(location) => {
-                location.ca.iter().for_each(|ca| files.add(ca));
+                if let Some(ca) = &location.ca {
+                    files.add(ca);
+                }
                 if faults == Faults::Refused {
                     location.check_files()?;
                 }
@@ -165,7 +167,8 @@ impl Issuer {
             Keys::File(keys) => (Some(keys.current()), 0),
             Keys::Remote(keys) => keys.snapshot(),
         };
-        let (name, key_id) = (&self.settings.name, content.key_id()?);
+        let name = &self.settings.name;
+        let key_id = content.key_id()?;
         // `id` stands for the key that the issuer may have published since the last fetch.
         let missing_key = |id: &str, reason: String| match &self.keys {
             Keys::Remote(remote) if !remote.is_missing(Fingerprint::of(id), keys.as_ref()) => {
@@ -214,11 +217,13 @@ impl Issuer {
         if claims.get("nbf").is_some() && numeric_date(claims, "nbf")? > now() + LEEWAY.as_secs() {
             return Err("it is not valid yet (`nbf`): check the clocks".to_owned());
         }
-        let (issued, expires) = (numeric_date(claims, "iat")?, numeric_date(claims, "exp")?);
+        let issued = numeric_date(claims, "iat")?;
+        let expires = numeric_date(claims, "exp")?;
         if issued > now() + LEEWAY.as_secs() {
             return Err("it was issued in the future (`iat`): check the clocks".to_owned());
         }
-        let (lifetime, lifetime_max) = (expires.saturating_sub(issued), settings.lifetime_max.as_secs());
+        let lifetime = expires.saturating_sub(issued);
+        let lifetime_max = settings.lifetime_max.as_secs();
         if lifetime > lifetime_max {
             return Err(format!(
                 "it is valid for {lifetime} s; the maximum is {lifetime_max} s: `lifetime_max` of issuer {}",

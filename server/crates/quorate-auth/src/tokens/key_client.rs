@@ -133,7 +133,9 @@ impl KeyClient {
             .body(Empty::<Bytes>::new())
             .map_err(|error| error.to_string())?;
         // Only the configured server may receive the token, not a server in `jwks_uri`.
-        if let Some(file) = self.location.token_file.clone().filter(|_| url.has_origin_of(&self.location.url)) {
+        if let Some(file) = self.location.token_file.clone()
+            && url.has_origin_of(&self.location.url)
+        {
             let token = tokio::task::spawn_blocking(move || read_token(&file)).await;
             let token = token.map_err(io::Error::other).flatten();
             let token = token.map_err(|error| format!("cannot read keys_token_file: {error}"))?;

@@ -145,7 +145,8 @@ fn parse_pem(bytes: &[u8]) -> Vec<Result<PublicKey, String>> {
 /// Ignores keys that cannot verify tokens: many issuers publish some.
 fn parse_jwk_set(bytes: &[u8]) -> Result<Vec<PublicKey>, String> {
     let set: JwkSet = serde_json::from_slice(bytes).map_err(|_| "it is not a JSON Web Key Set".to_owned())?;
-    let (mut keys, mut reason) = (Vec::new(), None);
+    let mut keys = Vec::new();
+    let mut reason = None;
     for jwk in set.keys {
         let Ok(jwk) = serde_json::from_value::<Jwk>(jwk) else {
             reason = Some("a key is malformed".to_owned());

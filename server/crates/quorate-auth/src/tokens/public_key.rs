@@ -113,7 +113,8 @@ impl PublicKey {
 
     /// The id of the key is its thumbprint.
     fn unnamed(material: Material) -> PublicKey {
-        let (id, algorithm) = (material.thumbprint(), material.default_algorithm());
+        let id = material.thumbprint();
+        let algorithm = material.default_algorithm();
         PublicKey { id, der_id: None, has_given_id: false, algorithm, material }
     }
 

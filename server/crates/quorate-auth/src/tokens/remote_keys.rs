@@ -154,7 +154,8 @@ impl RemoteKeys {
                 });
                 let is_changed = self.replace(keys, number);
                 if let Some(kept) = self.kept.clone() {
-                    let (issuer, location) = (issuer.to_owned(), self.location().clone());
+                    let issuer = issuer.to_owned();
+                    let location = self.location().clone();
                     // No token waits for the disk.
                     tokio::task::spawn_blocking(move || kept.write(&issuer, &location, &document, is_changed));
                 }

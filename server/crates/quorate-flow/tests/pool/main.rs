@@ -40,7 +40,8 @@ fn request_or_reply(world: &mut World) -> Kind {
 #[test]
 fn each_client_that_makes_progress_finishes() {
     for_each_seed(|mut world| {
-        let (count, tenants) = (world.rng.usize(10..200), world.rng.u8(1..5));
+        let count = world.rng.usize(10..200);
+        let tenants = world.rng.u8(1..5);
         world.add(count, |rng| {
             let kind = [Kind::Request, Kind::Reply, Kind::Shared, Kind::Overwritten, Kind::Events][rng.usize(..5)];
             let rate = [0, 1_000, SLOW_RATE_MIN, rng.usize(SLOW_RATE_MIN..200_000), FAST][rng.usize(..5)];
@@ -191,7 +192,8 @@ fn last_resort_ends_slow_readers_of_overwritten_values() {
 
 #[test]
 fn idle_crowd_is_rarely_looked_at() {
-    let (mut pool, looks) = (Pool::new(MESSAGE_BYTES_MAX, 30_000), Cell::new(0));
+    let mut pool = Pool::new(MESSAGE_BYTES_MAX, 30_000);
+    let looks = Cell::new(0);
     (0..50_000).for_each(|_| _ = pool.open(()));
     for _ in 0..2_000 / SWEEP_MS {
         pool.sweep(SWEEP_MS, 0, |(), _| {

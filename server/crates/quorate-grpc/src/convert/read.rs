@@ -89,7 +89,8 @@ pub(crate) fn list_changes(request: v1::ListChangesRequest) -> Result<ParsedRequ
     if limit > HISTORY_PAGE_MAX {
         return Err(Refusal::bad("limit", format!("must be at most {HISTORY_PAGE_MAX}")));
     }
-    let (path, before) = (parse_path(path)?, (Zxid(before_zxid.unwrap_or(u64::MAX)), before_index));
+    let path = parse_path(path)?;
+    let before = (Zxid(before_zxid.unwrap_or(u64::MAX)), before_index);
     let limit = if limit == 0 { HISTORY_PAGE } else { limit };
     Ok(ParsedRequest::new(LocalOp::History(HistoryQuery { path, recursive, before, limit }), options))
 }

@@ -59,7 +59,8 @@ impl Wish {
         // The subtree may have been protected since the directory was read.
         let inherit = SubtreeEntry::Inherit.with(Perms::READ);
         let entries = entries.chain([&inherit]);
-        let (acl, mode) = (entries.map(read_only).collect(), CreateMode::EphemeralSequential);
+        let acl = entries.map(read_only).collect();
+        let mode = CreateMode::EphemeralSequential;
         Ok(WriteOp::Create { path, data: self.data.clone(), acl, mode, parents: false })
     }
 }
@@ -170,7 +171,8 @@ impl Attempt {
     /// Creates the znode, unless the request id is spent.
     async fn join(&mut self, wish: &Wish) -> Result<(), Error> {
         // A repeated call only reads, so it keeps its place even while writes are refused.
-        let (consistency, Wish { min_zxid, timeline, .. }) = (Consistency::Linearizable, wish);
+        let consistency = Consistency::Linearizable;
+        let Wish { min_zxid, timeline, .. } = wish;
         let read = Request { consistency, min_zxid: *min_zxid, timeline: *timeline, ..self.read_znode()? };
         let [znode] = self.directory.call_all([read]).await?;
         if self.znode_in(znode.response)?.is_some() {
@@ -179,7 +181,9 @@ impl Attempt {
         for _ in 0..JOINS_MAX {
             let ops = self.plan_joining(wish).await?;
             let multi = self.multi(ops, Some(self.id))?;
-            wish.traffic.iter().for_each(|traffic| traffic.charge_bytes(&multi.op));
+            if let Some(traffic) = &wish.traffic {
+                traffic.charge_bytes(&multi.op);
+            }
             match self.write(multi).await? {
                 Some((_, error)) if matches!(error.code(), Code::NoParent | Code::NoNode | Code::NodeExists) => {}
                 Some((_, error)) => return Err(error),
@@ -269,7 +273,10 @@ impl Attempt {
         let (zxid, names) = self.names_up_to(&name).await?;
         let stat = stat.ok_or_else(|| self.error(Code::NoAuth, "you may no longer read the znode of this attempt"))?;
         let is_in_queue = stat.ephemeral_owner == self.session && names.contains(&name);
-        let own = Contender::parse(&name).filter(|_| is_in_queue).ok_or_else(|| self.lost())?;
+        if !is_in_queue {
+            return Err(self.lost());
+        }
+        let own = Contender::parse(&name).ok_or_else(|| self.lost())?;
         let blocker = names.iter().filter_map(|it| Contender::parse(it)).filter(|other| other.blocks(&own)).max();
         Ok(Place {
             zxid,
@@ -338,7 +345,10 @@ impl Attempt {
                 return Ok(());
             };
             let has_no_children = matches!(error.code(), Code::NoParent | Code::NoChildrenForEphemerals);
-            parent = path::parent(parent).filter(|_| has_no_children).ok_or(error)?;
+            if !has_no_children {
+                return Err(error);
+            }
+            parent = path::parent(parent).ok_or(error)?;
         }
     }
 
@@ -350,7 +360,8 @@ impl Attempt {
 
     /// The request for [`Attempt::znode_in`].
     fn read_znode(&self) -> Result<Request, Error> {
-        let (path, after) = (self.directory.path.clone(), self.prefix.clone());
+        let path = self.directory.path.clone();
+        let after = self.prefix.clone();
         self.directory.read(ReadOp::Children { path, after, limit: 1, with_stat: true, with_data: false })
     }
 
@@ -385,7 +396,8 @@ impl Attempt {
 
     /// Writes a multi whose last operation needs no permission once the caller has been allowed the others.
     async fn write_with_free_end(&mut self, ops: Vec<WriteOp>, id: Option<RequestId>) -> Result<(), Error> {
-        let (last, multi) = (ops.len() - 1, self.multi(ops, id)?);
+        let last = ops.len() - 1;
+        let multi = self.multi(ops, id)?;
         let failed = match self.write(multi.clone()).await? {
             Some((at, error)) if at == last && error.code() == Code::NoAuth => self.write(ignoring_acls(multi)).await?,
             failed => failed,

@@ -110,7 +110,8 @@ impl Observer {
 
     /// Waits for a change of the queue. There is no watch at other times, so nothing piles up for a slow reader.
     async fn wait(&mut self) -> Result<(), Error> {
-        let (path, (zxid, next_at)) = (self.directory.path.clone(), self.looked);
+        let path = self.directory.path.clone();
+        let (zxid, next_at) = self.looked;
         self.directory.watch(&[&path], WatchScope::Children, zxid).await?;
         let leaves = poll_fn(|cx| if self.permit.poll_leave(cx) { Poll::Ready(()) } else { Poll::Pending });
         tokio::select! {

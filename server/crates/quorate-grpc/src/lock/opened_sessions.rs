@@ -61,7 +61,8 @@ impl OpenedSessions {
             return Err(unexpected_reply().into());
         };
         let close = Request { session: Some((id, secret)), deadline_ms: u64::MAX, ..close };
-        let (stop, (keep, kept)) = (self.stop.clone(), oneshot::channel());
+        let stop = self.stop.clone();
+        let (keep, kept) = oneshot::channel();
         let closer = self.closers.spawn(async move {
             if kept.await.is_ok() {
                 return;

@@ -362,7 +362,8 @@ async fn channel_limits_its_pending_operations() {
 #[tokio::test]
 async fn reads_no_requests_while_earlier_ones_wait() {
     let (mut driver, client) = MockDriver::connected().await;
-    let (sent, start) = (Arc::new(AtomicUsize::new(0)), Arc::new(Notify::new()));
+    let sent = Arc::new(AtomicUsize::new(0));
+    let start = Arc::new(Notify::new());
     let requests = stream::unfold((Arc::clone(&sent), Arc::clone(&start)), |(sent, start)| async move {
         if sent.fetch_add(1, Ordering::Relaxed) == 0 {
             start.notified().await;

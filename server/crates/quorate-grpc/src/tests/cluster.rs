@@ -24,7 +24,8 @@ async fn connected() -> (MockDriver, ClusterServiceClient<Client>) {
 
 /// Returns the addresses of a server: encoded as in the replicated configuration, and as clients see them.
 fn addresses() -> (Bytes, v1::MemberAddress) {
-    let (peer, grpc) = ("s4:7182".to_owned(), "s4:7181".to_owned());
+    let peer = "s4:7182".to_owned();
+    let grpc = "s4:7181".to_owned();
     let encoded =
         peer::v1::MemberAddress { peer: peer.clone(), grpc: grpc.clone(), ..peer::v1::MemberAddress::default() };
     (encoded.encode_to_vec().into(), v1::MemberAddress { peer, grpc, ..v1::MemberAddress::default() })
@@ -75,7 +76,8 @@ async fn status_describes_replica_and_members() {
     let replica = async {
         for _ in 0..2 {
             let (tag, request) = driver.call().await;
-            let (applied, leader) = (Zxid(5), ServerId(1));
+            let applied = Zxid(5);
+            let leader = ServerId(1);
             let status = Status { serving: true, leader, applied, znodes: 12, digest: 1, ..Status::default() };
             let reply = match request.op {
                 Op::Local(LocalOp::Status) => Reply::Status(Box::new(status)),

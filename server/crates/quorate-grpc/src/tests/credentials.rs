@@ -297,7 +297,8 @@ async fn channel_ends_when_its_token_expires() {
     let bearer = server.bearer("me", &[], Duration::from_secs(600));
     let call = sessions.channel(with_headers(stream, &[("authorization", bearer.as_str())]));
     let (responses, (outbox, _)) = tokio::join!(call, server.driver.opened());
-    let (mut responses, opened) = (responses.unwrap().into_inner(), Instant::now());
+    let mut responses = responses.unwrap().into_inner();
+    let opened = Instant::now();
     assert!(server.driver.metrics().contains("quorate_caller_streams{proof=\"token\"} 1\n"));
 
     requests.send(operation(Operation::Get(get())));

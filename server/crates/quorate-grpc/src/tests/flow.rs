@@ -91,7 +91,8 @@ async fn low_bandwidth_upload_finishes() {
 #[tokio::test(start_paused = true)]
 async fn low_bandwidth_reader_gets_the_value_itself() {
     for content_type in ["application/grpc", "application/grpc-web"] {
-        let ((mut driver, mut client), value) = (MockDriver::remote().await, large());
+        let (mut driver, mut client) = MockDriver::remote().await;
+        let value = large();
         let call = client.call(post(GET, content_type, framing::encode(&get())));
         let mut body = tokio::join!(call, answer(&mut driver, data(&value))).0.unwrap().into_body();
         let mut bytes = 0;
@@ -106,7 +107,8 @@ async fn low_bandwidth_reader_gets_the_value_itself() {
 
 #[tokio::test(start_paused = true)]
 async fn stalled_stream_loses_its_connection_without_a_reset_and_only_in_a_shortage() {
-    let ((mut driver, mut client), value) = (MockDriver::remote().await, large());
+    let (mut driver, mut client) = MockDriver::remote().await;
+    let value = large();
     let call = client.call(post(GET, "application/grpc", framing::encode(&get())));
     let stalled = tokio::join!(call, answer(&mut driver, data(&value))).0.unwrap().into_body();
     sleep(600 * SECOND).await;
@@ -119,7 +121,8 @@ async fn stalled_stream_loses_its_connection_without_a_reset_and_only_in_a_short
 
 #[tokio::test(start_paused = true)]
 async fn relayed_stream_is_reset_alone_and_only_in_a_shortage() {
-    let ((mut driver, mut client), value) = (MockDriver::remote().await, large());
+    let (mut driver, mut client) = MockDriver::remote().await;
+    let value = large();
     let mut request = post(GET, "application/grpc", framing::encode(&get()));
     request.headers_mut().insert(&crate::network_call::RELAYED, 1.into());
     let stalled = tokio::join!(client.call(request), answer(&mut driver, data(&value))).0.unwrap().into_body();
@@ -136,7 +139,8 @@ async fn relayed_stream_is_reset_alone_and_only_in_a_shortage() {
 async fn socket_may_be_read_slowly_but_has_to_be_read() {
     let (mut driver, api) = MockDriver::new(Config::default());
     tokio::spawn(driver.flow().clone().run(ApiThreads::start(0).unwrap()));
-    let ([(near, mut inner), (mut outer, far)], value) = ([1_024; 2].map(tokio::io::duplex), large());
+    let [(near, mut inner), (mut outer, far)] = [1_024; 2].map(tokio::io::duplex);
+    let value = large();
     let serving =
         tokio::spawn(async move { api.serve(far, remote_connection(), Vec::new(), CancellationToken::new()).await });
     let (mut client, connection) =
@@ -163,7 +167,8 @@ async fn socket_may_be_read_slowly_but_has_to_be_read() {
 
 #[tokio::test(start_paused = true)]
 async fn read_waits_for_memory_without_its_reply() {
-    let ((mut driver, client), value) = (MockDriver::remote().await, large());
+    let (mut driver, client) = MockDriver::remote().await;
+    let value = large();
     let all = reserve_all(&driver, Direction::Outbound);
     let mut znodes = ZnodeServiceClient::new(client.clone());
     let reading = tokio::spawn(async move { znodes.get(get()).await });
@@ -186,7 +191,8 @@ async fn write_that_never_gets_memory_is_throttled() {
 
 #[tokio::test(start_paused = true)]
 async fn replies_flow_while_a_write_waits_and_requests_while_a_reply_waits() {
-    let ((mut driver, client), (requests, stream)) = (MockDriver::remote().await, requests());
+    let (mut driver, client) = MockDriver::remote().await;
+    let (requests, stream) = requests();
     let [inbound, outbound] = Direction::BOTH.map(|direction| reserve_all(&driver, direction));
     let mut responses = SessionServiceClient::new(client).channel(stream).await.unwrap().into_inner();
     let (outbox, _) = driver.opened().await;
@@ -212,7 +218,8 @@ async fn replies_flow_while_a_write_waits_and_requests_while_a_reply_waits() {
 
 #[tokio::test(start_paused = true)]
 async fn small_replies_do_not_add_up_to_one_that_waits() {
-    let ((mut driver, client), (requests, stream)) = (MockDriver::remote().await, requests());
+    let (mut driver, client) = MockDriver::remote().await;
+    let (requests, stream) = requests();
     let _all = reserve_all(&driver, Direction::Outbound);
     let mut responses = SessionServiceClient::new(client).channel(stream).await.unwrap().into_inner();
     let (outbox, _) = driver.opened().await;
@@ -233,9 +240,11 @@ async fn relayed_tree_may_pause_for_as_long_as_a_low_bandwidth_client_needs() {
     request.metadata_mut().insert("quorate-relayed", 1.into());
     let mut znodes = ZnodeServiceClient::new(client);
     let (responses, (outbox, _)) = tokio::join!(znodes.stream_tree(request), driver.opened());
-    let (mut responses, tag) = (responses.unwrap().into_inner(), driver.batch().await[0].0);
+    let mut responses = responses.unwrap().into_inner();
+    let tag = driver.batch().await[0].0;
     let deliver = |value| {
-        let (stat, kind) = (Stat::default(), NodeKind::Ttl { ttl_ms: 5 });
+        let stat = Stat::default();
+        let kind = NodeKind::Ttl { ttl_ms: 5 };
         let nodes = vec![TreeNode { path: "/a".into(), stat, data: Some(value), acl: Acl::OPEN, kind }];
         outbox.deliver([Delivery::Tree { tag, zxid: Zxid(5), nodes }]);
     };
@@ -253,7 +262,8 @@ async fn relayed_tree_may_pause_for_as_long_as_a_low_bandwidth_client_needs() {
 
 #[tokio::test]
 async fn unordered_channel_answers_writes_in_any_order_and_refuses_reads() {
-    let ((mut driver, client), (requests, stream)) = (MockDriver::remote().await, requests());
+    let (mut driver, client) = MockDriver::remote().await;
+    let (requests, stream) = requests();
     let mut request = tonic::Request::new(stream);
     request.metadata_mut().insert("quorate-unordered", 1.into());
     let mut responses = SessionServiceClient::new(client).channel(request).await.unwrap().into_inner();

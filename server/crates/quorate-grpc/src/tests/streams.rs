@@ -301,7 +301,8 @@ async fn streams_tree_in_parts() {
         };
         outbox.deliver([Delivery::Tree { tag, zxid: Zxid(5), nodes: vec![node("/a")] }]);
         let message = responses.message().await.unwrap().unwrap();
-        let (first, header) = (&message.nodes[0], message.header.unwrap());
+        let first = &message.nodes[0];
+        let header = message.header.unwrap();
         assert_eq!((message.zxid, header.server_id, first.path.as_str(), first.ttl_ms), (5, 1, "/a", 5));
         assert_eq!((first.mode(), first.acl.is_some()), (v1::CreateMode::Ttl, with_acl));
         outbox.deliver([Delivery::Tree { tag, zxid: Zxid(5), nodes: vec![node("/a/b")] }]);

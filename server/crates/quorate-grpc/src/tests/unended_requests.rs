@@ -31,7 +31,8 @@ struct Frame {
 impl FrameClient {
     async fn connect(api: &Api) -> FrameClient {
         let (near, far) = tokio::io::duplex(64 * 1024);
-        let (api, connection) = (api.clone(), Connection::new(None, &CancellationToken::new()));
+        let api = api.clone();
+        let connection = Connection::new(None, &CancellationToken::new());
         tokio::spawn(async move { api.serve(far, connection, Vec::new(), CancellationToken::new()).await });
         let mut client = FrameClient(near);
         client.0.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await.unwrap();

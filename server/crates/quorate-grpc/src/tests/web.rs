@@ -30,7 +30,8 @@ fn api() -> (MockDriver, Api) {
 
 fn open(api: &Api) -> DuplexStream {
     let (near, far) = tokio::io::duplex(64 * 1024);
-    let (api, connection) = (api.clone(), Connection::new(None, &CancellationToken::new()));
+    let api = api.clone();
+    let connection = Connection::new(None, &CancellationToken::new());
     tokio::spawn(async move { api.serve(far, connection, Vec::new(), CancellationToken::new()).await });
     near
 }

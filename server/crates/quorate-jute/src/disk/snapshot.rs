@@ -277,7 +277,8 @@ fn decode_stored_stat(reader: &mut Reader<'_>) -> Result<StoredStat, DecodeError
 }
 
 fn decode_digest<'a>(reader: &mut Reader<'a>) -> Result<SnapshotPart<'a>, DecodeError> {
-    let (zxid, version) = (Zxid(reader.u64()?), reader.i32()?);
+    let zxid = Zxid(reader.u64()?);
+    let version = reader.i32()?;
     let value = match version {
         // Digests of earlier versions are stored as text. Quorate compares only version 2, so an invalid number does no
         // harm.

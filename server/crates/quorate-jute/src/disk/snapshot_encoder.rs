@@ -45,8 +45,12 @@ impl SnapshotEncoder {
         out.put_text(*path);
         out.put_buffer(*data);
         out.put_i64(*acl);
-        [czxid.0, mzxid.0, ctime_ms as u64, mtime_ms as u64].into_iter().for_each(|number| out.put_u64(number));
-        [version, creations, aversion].into_iter().for_each(|number| out.put_i32(number));
+        for number in [czxid.0, mzxid.0, ctime_ms as u64, mtime_ms as u64] {
+            out.put_u64(number);
+        }
+        for number in [version, creations, aversion] {
+            out.put_i32(number);
+        }
         out.put_u64(owner);
         out.put_u64(pzxid.0);
     }

@@ -21,7 +21,8 @@ const SESSION: u64 = 0x0100_0d00_0000_0001;
 
 /// Decodes a snapshot in pieces of `size`.
 fn decode_snapshot(file: &[u8], size: usize) -> Result<Vec<String>, Damage> {
-    let (mut decoder, mut parts) = (SnapshotDecoder::new(), Vec::new());
+    let mut decoder = SnapshotDecoder::new();
+    let mut parts = Vec::new();
     for piece in file.chunks(size) {
         decoder.push(piece);
         while let Some(part) = decoder.next()? {
@@ -33,7 +34,8 @@ fn decode_snapshot(file: &[u8], size: usize) -> Result<Vec<String>, Damage> {
 
 /// Decodes a log in pieces of `size`. Also returns the offset of an incomplete last record.
 fn decode_log(file: &[u8], size: usize) -> Result<(Vec<String>, Option<u64>), Damage> {
-    let (mut decoder, mut records) = (LogDecoder::new(), Vec::new());
+    let mut decoder = LogDecoder::new();
+    let mut records = Vec::new();
     for piece in file.chunks(size) {
         decoder.push(piece);
         while let Some(record) = decoder.next()? {
@@ -138,7 +140,8 @@ fn encoder_writes_what_zookeeper_writes() {
     let anyone = AclEntry { perms: Perms::ALL, scheme: "world".into(), id: "anyone".into() };
     let acl = [anyone.clone(), anyone];
     let mut encoder = SnapshotEncoder::new(&[(SessionId(SESSION), 30_000), (SessionId(2), 4_000)], &[&acl]);
-    let (mut decoder, mut written) = (SnapshotDecoder::new(), Vec::new());
+    let mut decoder = SnapshotDecoder::new();
+    let mut written = Vec::new();
     decoder.push(&file);
     while let Some(part) = decoder.next().unwrap() {
         if let SnapshotPart::Znode(znode) = part {
@@ -217,7 +220,9 @@ fn txns_of_every_version_are_decoded() {
         });
     };
     let create = |owner, parent_creations| {
-        let (path, data, acl) = ("/a".into(), Some(&b"x"[..]), Some(Vec::from([OPEN_ACL])));
+        let path = "/a".into();
+        let data = Some(&b"x"[..]);
+        let acl = Some(Vec::from([OPEN_ACL]));
         Txn::Create(Created { path, data, acl, owner, parent_creations })
     };
     let number = |number: i32| number.to_be_bytes();

@@ -91,7 +91,9 @@ impl<'a> LogRecord<'a> {
         let reader = &mut Reader::new(entry);
         let session = SessionId(reader.u64()?);
         let _xid = reader.i32()?;
-        let (zxid, time_ms, kind) = (Zxid(reader.u64()?), reader.i64()?, reader.i32()?);
+        let zxid = Zxid(reader.u64()?);
+        let time_ms = reader.i64()?;
+        let kind = reader.i32()?;
         let txn = Txn::decode(kind, session, reader)?;
         let digest = match reader.rest().len() {
             ..DIGEST_BYTES => None,
@@ -148,7 +150,8 @@ fn decode_created<'a>(
     session: SessionId,
     reader: &mut Reader<'a>,
 ) -> Result<Created<'a>, DecodeError> {
-    let (data, acl) = (reader.buffer()?, Acl::decode_all(reader)?);
+    let data = reader.buffer()?;
+    let acl = Acl::decode_all(reader)?;
     let is_ephemeral = matches!(opcode, OpCode::Create | OpCode::Create2) && reader.bool()?;
     let parent_creations = if reader.rest().is_empty() { None } else { Some(reader.i32()?) };
     let owner = match opcode {

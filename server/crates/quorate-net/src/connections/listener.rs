@@ -172,7 +172,8 @@ impl Listener {
     /// Runs the listener in a task, until `stop` or the returned token is cancelled.
     pub fn start(self, socket: TcpListener, stop: &CancellationToken, serve: Serve) -> CancellationToken {
         let closed = stop.child_token();
-        let (threads, tasks) = (self.threads.clone(), self.tasks.clone());
+        let threads = self.threads.clone();
+        let tasks = self.tasks.clone();
         threads.spawn_listener(socket, |socket| tasks.track_future(self.run(socket, closed.clone(), serve)));
         closed
     }
@@ -206,7 +207,8 @@ impl Listener {
                 continue;
             }
             let open = OpenConnection::new(self.counts.open.clone(), admitted);
-            let (serve, tracked) = (Arc::clone(&serve), self.tasks.token());
+            let serve = Arc::clone(&serve);
+            let tracked = self.tasks.token();
             let serve = move |stream| serve(stream, connection).map(|()| drop((open, tracked))).boxed();
             self.threads.spawn_connection(stream, Box::new(serve));
         }

@@ -83,7 +83,9 @@ impl ListenerSet {
         let current = self.current.get().ip();
         let mut wanted: Vec<SocketAddr> = resolved.take(ADDRESSES_MAX).collect();
         if current.is_unspecified() {
-            wanted.iter_mut().for_each(|address| address.set_ip(current));
+            for address in &mut wanted {
+                address.set_ip(current);
+            }
         } else if current.is_loopback() && wanted.iter().any(|address| !address.ip().is_loopback()) {
             return Err(ListenError::Public { name: name.to_owned() });
         }
@@ -162,8 +164,10 @@ mod tests {
 
     #[tokio::test]
     async fn api_moves_to_another_port() {
-        let (set, other) = (listener_set().await, listener_set().await);
-        let (old, taken) = (set.current.get(), other.current.get());
+        let set = listener_set().await;
+        let other = listener_set().await;
+        let old = set.current.get();
+        let taken = other.current.get();
         let free = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
         let refused = set.open(&taken.to_string()).await.unwrap_err();
         assert!(refused.to_string().starts_with(&format!("cannot listen on {taken}: ")), "{refused}");

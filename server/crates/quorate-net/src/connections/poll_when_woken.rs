@@ -111,7 +111,8 @@ mod tests {
 
     #[test]
     fn polls_inner_stream_until_it_waits_and_again_when_woken() {
-        let (polls, (sender, mut receiver)) = (Cell::new(0), tokio::sync::mpsc::unbounded_channel());
+        let polls = Cell::new(0);
+        let (sender, mut receiver) = tokio::sync::mpsc::unbounded_channel();
         let mut polled = PollWhenWoken::new(futures_util::stream::poll_fn(|cx| {
             polls.set(polls.get() + 1);
             receiver.poll_recv(cx)

@@ -94,7 +94,8 @@ impl Probed {
                 Either::Right(tls) => tls.get_ref().0,
             });
             // The listener has warned if the system lacks these options.
-            self.usual = self.usual.unwrap_or(STRICT).apply(&socket).ok().filter(|_| is_wanted);
+            let previous = self.usual.unwrap_or(STRICT).apply(&socket).ok();
+            self.usual = if is_wanted { previous } else { None };
         }
     }
 }

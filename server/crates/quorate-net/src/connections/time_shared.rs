@@ -254,7 +254,9 @@ impl Ender {
             // Continues after the runtime has polled its sockets and timers, behind all tasks that are ready then.
             tokio::task::yield_now().await;
             let Some(woken) = ROUND.with_borrow_mut(Round::begin_next) else { return };
-            woken.into_iter().for_each(Waker::wake);
+            for waker in woken {
+                waker.wake();
+            }
         }
     }
 }

@@ -58,7 +58,9 @@ async fn transfer_follows_the_connection_and_frees_its_reservation_with_the_last
 
 #[tokio::test(start_paused = true)]
 async fn shortage_is_reported() {
-    let (flow, closed, address) = (start(), CancellationToken::new(), "192.0.2.1:5".parse().ok());
+    let flow = start();
+    let closed = CancellationToken::new();
+    let address = "192.0.2.1:5".parse().ok();
     let closing = closed.clone();
     let account = flow.open(address, move |_| closing.cancel());
     let mut transfer = Transfer::new(&account);
@@ -70,7 +72,8 @@ async fn shortage_is_reported() {
 
     timeout(DEAD_AFTER, closed.cancelled()).await.unwrap();
     assert_eq!(flow.report().evictions.latest[0].0.address, address);
-    let (mut registry, mut metrics) = (Registry::default(), String::new());
+    let mut registry = Registry::default();
+    let mut metrics = String::new();
     registry.register_collector(Box::new(flow));
     text::encode(&mut metrics, &registry).unwrap();
     for line in ["pool_waiting 1", "pool_held_bytes 1048576", "pool_closed_total{cause=\"stalled\"} 1"] {
@@ -122,7 +125,8 @@ async fn holder_of_a_request_has_to_read() {
 
 #[tokio::test(start_paused = true)]
 async fn time_of_a_late_thread_counts_for_waiters_but_not_against_holders() {
-    let (flow, threads) = (Flow::with_size(SIZE_BYTES, DEAD_AFTER), ApiThreads::start(1).unwrap());
+    let flow = Flow::with_size(SIZE_BYTES, DEAD_AFTER);
+    let threads = ApiThreads::start(1).unwrap();
     threads.spawn_on_each(|| Box::pin(async { std::thread::sleep(Duration::MAX) }));
     tokio::spawn(flow.clone().run(threads));
     let holder = flow.open(None, drop);

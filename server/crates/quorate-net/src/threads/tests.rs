@@ -45,7 +45,8 @@ async fn each_thread_has_another_for_handshakes_whose_time_is_reported() {
         threads.0.threads[0].runtime.spawn(async move { name_for_handshakes().await }).await.unwrap(),
         "tls-api-1"
     );
-    let (mut registry, mut text) = (prometheus_client::registry::Registry::default(), String::new());
+    let mut registry = prometheus_client::registry::Registry::default();
+    let mut text = String::new();
     registry.register_collector(Box::new(threads));
     prometheus_client::encoding::text::encode(&mut text, &registry).unwrap();
     assert!(text.contains("{thread=\"tls-main\"}") && text.contains("{thread=\"tls-api-1\"}"), "{text}");

@@ -102,7 +102,8 @@ impl Acceptor {
     }
 
     fn load(api: &'static str, files: &TlsFiles, profile: &'static TlsProfile) -> Result<Acceptor, TlsError> {
-        let (paths, files) = (files.paths(), files.clone());
+        let paths = files.paths();
+        let files = files.clone();
         let file_status = FileStatus::default();
         let updated = file_status.clone();
         let configs = Rotating::new(api, &file_status, paths, move || {

@@ -27,7 +27,7 @@ impl ClientVerifier {
 
     /// Returns `None` for other versions of X.509, and if this API does not accept version 1.
     fn read_v1(&self, certificate: &CertificateDer<'_>) -> Option<V1Certificate> {
-        V1Certificate::read(certificate).filter(|_| self.accepts_x509_v1)
+        if self.accepts_x509_v1 { V1Certificate::read(certificate) } else { None }
     }
 }
 
@@ -103,7 +103,8 @@ mod tests {
     fn to_version_1(certificate: &CertificateDer<'_>, issuer: &KeyPair) -> CertificateDer<'static> {
         let sequence = |parts: &[Vec<u8>]| AnyRef::new(Tag::Sequence, &parts.concat()).unwrap().to_der().unwrap();
         let certificate = Certificate::from_der(certificate).unwrap();
-        let (algorithm, tbs) = (certificate.signature_algorithm().to_der().unwrap(), certificate.tbs_certificate());
+        let algorithm = certificate.signature_algorithm().to_der().unwrap();
+        let tbs = certificate.tbs_certificate();
         let tbs = sequence(&[
             tbs.serial_number().to_der().unwrap(),
             algorithm.clone(),

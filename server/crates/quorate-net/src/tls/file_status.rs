@@ -28,7 +28,8 @@ pub type Problem = Mutex<Option<String>>;
 impl FileStatus {
     /// Returns the place for the problem of one file, which is reported until the place is dropped.
     pub fn add_file(&self) -> Arc<Problem> {
-        let (problem, mut problems) = (Arc::default(), self.problems.lock());
+        let problem = Arc::default();
+        let mut problems = self.problems.lock();
         problems.retain(|known| known.strong_count() > 0);
         problems.push(Arc::downgrade(&problem));
         problem
@@ -108,7 +109,8 @@ mod tests {
             params.not_after = date_time_ymd(year, 1, 1);
             params.self_signed(&KeyPair::generate().unwrap()).unwrap().der().clone()
         };
-        let (expiries, expiry) = (FileStatuses::default(), FileStatus::default());
+        let expiries = FileStatuses::default();
+        let expiry = FileStatus::default();
         let mut registry = Registry::with_prefix("quorate");
         registry.register_collector(Box::new(expiries.clone()));
         let encode = || {

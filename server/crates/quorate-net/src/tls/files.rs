@@ -77,9 +77,11 @@ impl TlsFiles {
                 builder.with_client_cert_verifier(Arc::new(verifier))
             }
         };
-        let (chain, key) = (self.cert.certificates()?, self.key.key()?);
+        let chain = self.cert.certificates()?;
+        let key = self.key.key()?;
         let key_pair_error = |error| key_pair_error(&self.cert, &self.key, error);
-        let mut config = match V1Certificate::read(&chain[0]).filter(|_| profile.accepts_x509_v1) {
+        let version_1 = if profile.accepts_x509_v1 { V1Certificate::read(&chain[0]) } else { None };
+        let mut config = match version_1 {
             None => builder.with_single_cert(chain, key).map_err(key_pair_error)?,
             Some(certificate) => {
                 let key = provider.key_provider.load_private_key(key).map_err(key_pair_error)?;

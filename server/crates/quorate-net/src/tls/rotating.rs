@@ -90,7 +90,9 @@ impl<T: Clone + Send + Sync + 'static> Rotating<T> {
         load: impl Fn() -> Result<T, TlsError> + Send + Sync + 'static,
     ) -> Result<Rotating<T>, TlsError> {
         Rotating::load(purpose, status, move |list, _previous| {
-            files.iter().for_each(|file| list.add(file));
+            for file in &files {
+                list.add(file);
+            }
             load()
         })
     }
@@ -149,7 +151,8 @@ impl<T: Clone + Send + Sync + 'static, E: Display + Send + 'static> Rotating<T, 
 
     fn begin(purpose: &'static str, status: &FileStatus, load: Load<T, E>, files: FileList, value: T) -> Self {
         let seen = Mutex::new(Seen { last: files.fingerprints.clone(), loaded: files, failures: 0 });
-        let (problem, is_new) = (status.add_file(), AtomicBool::new(false));
+        let problem = status.add_file();
+        let is_new = AtomicBool::new(false);
         Rotating { purpose, load, fallback: None, problem, is_new, current: RwLock::new(value), seen }
     }
 
@@ -182,7 +185,8 @@ impl<T: Clone + Send + Sync + 'static, E: Display + Send + 'static> Rotating<T, 
         if !is_stable {
             return Check::Changing;
         }
-        let (previous, mut files) = (self.current(), FileList::default());
+        let previous = self.current();
+        let mut files = FileList::default();
         let loaded = (self.load)(&mut files, Some(&previous));
         let failures = if loaded.is_ok() { 0 } else { seen.failures.saturating_add(1) };
         *seen = Seen { last: files.fingerprints.clone(), loaded: files, failures };
@@ -192,7 +196,7 @@ impl<T: Clone + Send + Sync + 'static, E: Display + Send + 'static> Rotating<T, 
                 value
             }
             Err(error) => {
-                let fallback = self.fallback.as_ref().filter(|_| failures > GRACE_CHECKS);
+                let fallback = if failures > GRACE_CHECKS { self.fallback.as_ref() } else { None };
                 let remains = fallback.and_then(|(read, is_same)| read().map(|rest| (is_same(&rest, &previous), rest)));
                 self.report(&error, remains.is_some());
                 let Some((false, remains)) = remains else { return Check::Unusable };
@@ -272,7 +276,8 @@ mod tests {
 
     #[test]
     fn fallback_applies_once_to_a_file_that_stays_unusable() {
-        let (file, status) = (tempfile::NamedTempFile::new().unwrap(), FileStatus::default());
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let status = FileStatus::default();
         let path = file.path().to_owned();
         let load = move |files: &mut FileList, _: Option<&_>| {
             files.add(&path);

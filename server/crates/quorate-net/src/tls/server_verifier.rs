@@ -54,7 +54,10 @@ impl ServerVerifier {
 /// Whether a common name, which can begin with `*.`, is the name of the host.
 fn is_name_of(name: &str, host: &ServerName<'_>) -> bool {
     let text = host.to_str();
-    let parent = text.split_once('.').map(|(_, parent)| parent).filter(|_| matches!(host, ServerName::DnsName(_)));
+    let parent = match host {
+        ServerName::DnsName(_) => text.split_once('.').map(|(_, parent)| parent),
+        _ => None,
+    };
     match name.strip_prefix("*.") {
         Some(domain) => parent.is_some_and(|parent| parent.eq_ignore_ascii_case(domain)),
         None => name.eq_ignore_ascii_case(&text),

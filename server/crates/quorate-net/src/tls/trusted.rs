@@ -96,7 +96,8 @@ impl TrustedCertificates {
             let certificate = Certificate::from_der(certificate).map_err(|_| CertificateError::BadEncoding)?;
             return Ok(check_validity(certificate.tbs_certificate(), now)?);
         }
-        let (algorithms, roots) = (self.algorithms.all, &self.roots.roots);
+        let algorithms = self.algorithms.all;
+        let roots = &self.roots.roots;
         let verified = parsed.verify_for_usage(algorithms, roots, intermediates, now, Purpose(usage), None, None);
         verified.map(drop).map_err(|error| to_certificate_error(error).into())
     }
@@ -104,7 +105,8 @@ impl TrustedCertificates {
 
 /// Checks the validity period.
 pub(super) fn check_validity(certificate: &TbsCertificate, now: UnixTime) -> Result<(), CertificateError> {
-    let (validity, now) = (certificate.validity(), Duration::from_secs(now.as_secs()));
+    let validity = certificate.validity();
+    let now = Duration::from_secs(now.as_secs());
     if now < validity.not_before.to_unix_duration() {
         return Err(CertificateError::NotValidYet);
     }

@@ -229,7 +229,8 @@ proptest! {
 #[test]
 fn received_records_are_not_copied() {
     let frame = Frame::encode(FrameKind::Txn, Zxid(7), 1, &[5; 100]);
-    let (prev, digest) = (LogPosition::default(), Digest::default());
+    let prev = LogPosition::default();
+    let digest = Digest::default();
     let append = Message::Append { epoch: Epoch(1), prev, frames: vec![frame], commit: Zxid(6), digest };
     let bytes = transfer(&[append]).remove(0);
     let Message::Append { frames, .. } = message_from_leader(bytes.clone()).unwrap() else { panic!("not an append") };

@@ -114,7 +114,9 @@ fn put_with_tail<'a>(
     put_key(field, head_bytes + tail_bytes, buffer);
     buffer.reserve(head_bytes);
     head.encode_raw(buffer);
-    tail.for_each(|bytes| put_field(tail_field, bytes, out));
+    for bytes in tail {
+        put_field(tail_field, bytes, out);
+    }
 }
 
 /// Appends the gRPC prefix of a message that is not compressed.

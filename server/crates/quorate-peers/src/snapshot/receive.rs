@@ -38,7 +38,9 @@ enum File {
 pub(crate) async fn receive(shared: Arc<Shared>, session: Arc<PeerSession>, base: LogPosition) {
     shared.incoming_snapshot.transfer_began.notify_waiters();
     let next_transfer = shared.incoming_snapshot.transfer_began.notified();
-    let (id, peer, zxid) = (session.id, session.peer, base.zxid);
+    let id = session.id;
+    let peer = session.peer;
+    let zxid = base.zxid;
     match session.ended.run_until_cancelled(receive_file(&shared, &session, base)).await {
         None => {}
         Some(Ok(received)) => {
@@ -105,16 +107,19 @@ async fn download(
     if start.header.position != base || start.offset != 0 && !continues {
         return Err(TransferError::WrongSnapshot);
     }
-    let (bytes, offset) = (start.file_bytes, start.offset);
+    let bytes = start.file_bytes;
+    let offset = start.offset;
     tracing::info!(peer = %session.peer, zxid = %base.zxid, bytes, offset, "receiving snapshot");
     let acknowledges = start.checksum.is_some();
     let (to_writer, parts) = mpsc::channel(limits::SNAPSHOT_CHUNKS);
     let writer = {
-        let (shared, progress) = (Arc::clone(shared), Progress::new(Arc::clone(shared), Arc::clone(session)));
+        let progress = Progress::new(Arc::clone(shared), Arc::clone(session));
+        let shared = Arc::clone(shared);
         move || write_parts(&shared, start, parts, progress).map(|()| permit)
     };
     let thread = shared.tasks.spawn_blocking_on(writer, &shared.runtime);
-    let (mut progress, mut out) = (Progress::new(Arc::clone(shared), Arc::clone(session)), PiecesMut::default());
+    let mut progress = Progress::new(Arc::clone(shared), Arc::clone(session));
+    let mut out = PiecesMut::default();
     loop {
         let part = next_part(shared, &mut call).await?;
         let is_last = matches!(part, Part::Footer(_));
@@ -145,8 +150,11 @@ fn write_parts(
     mut progress: Progress,
 ) -> Result<(), TransferError> {
     let file = &shared.incoming_snapshot.file;
-    let earlier = file.lock().take();
-    let mut receiver = match earlier.filter(|_| start.offset != 0) {
+    let mut earlier = file.lock().take();
+    if start.offset == 0 {
+        earlier = None;
+    }
+    let mut receiver = match earlier {
         Some(File::Partial(receiver, _)) => receiver,
         Some(File::Complete(_)) | None => SnapshotReceiver::begin(&shared.snapshots, start.header)?,
     };

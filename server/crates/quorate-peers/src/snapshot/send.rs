@@ -38,7 +38,8 @@ pub(crate) async fn send(
     session: &PeerSession,
     request: v1::SnapshotRequest,
 ) -> Result<(), CallError> {
-    let (peer, zxid) = (session.peer, Zxid(request.zxid));
+    let peer = session.peer;
+    let zxid = Zxid(request.zxid);
     let rate_limiter = RateLimiter { bytes_per_second: shared.snapshot_bytes_per_second, due: Instant::now() };
     let window = request.acknowledges.then(Window::new);
     let mut sender = Sender { call, out: PiecesMut::default(), window, rate_limiter, bytes: 0 };
@@ -198,7 +199,8 @@ mod tests {
     fn rate_does_not_depend_on_chunk_size_or_idle_time() {
         let began = Instant::now();
         let check = |chunk: u64| {
-            let (mut rate_limiter, mut now) = (RateLimiter { bytes_per_second: 1_000_000, due: began }, began);
+            let mut rate_limiter = RateLimiter { bytes_per_second: 1_000_000, due: began };
+            let mut now = began;
             for _ in 0..1_000_000 / chunk {
                 now += rate_limiter.pause_after(chunk, now).unwrap_or_default();
             }

@@ -76,9 +76,14 @@ mod tests {
     /// Sends for 30 seconds over a link with an endless queue. Returns the longest wait in the queue, and the share of
     /// the last 15 seconds in which the link was busy.
     fn send(round_trip_ms: u64, mbit: f64) -> (Duration, f64) {
-        let (began, half) = (Instant::now(), Duration::from_secs(15));
-        let (mut window, mut acknowledgements) = (Window::new(), VecDeque::new());
-        let (mut now, mut free_at, mut wait_max, mut busy) = (began, began, Duration::ZERO, Duration::ZERO);
+        let began = Instant::now();
+        let half = Duration::from_secs(15);
+        let mut window = Window::new();
+        let mut acknowledgements = VecDeque::new();
+        let mut now = began;
+        let mut free_at = began;
+        let mut wait_max = Duration::ZERO;
+        let mut busy = Duration::ZERO;
         while now < began + 2 * half {
             while window.has_room() {
                 let bytes = window.message_bytes_max();

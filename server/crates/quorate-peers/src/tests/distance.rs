@@ -19,8 +19,8 @@ pub(super) async fn proxy(to: SocketAddr, delay_ms: u64) -> (String, watch::Send
             let _ = to.write_all(&piece[..bytes]).await;
         }
     }
-    let (listener, (control, delay)) =
-        (TcpListener::bind("127.0.0.1:0").await.unwrap(), watch::channel(Some(delay_ms)));
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let (control, delay) = watch::channel(Some(delay_ms));
     let address = listener.local_addr().unwrap().to_string();
     tokio::spawn(async move {
         while let Ok((caller, _)) = listener.accept().await {
@@ -56,7 +56,8 @@ async fn bytes_of_a_slow_message_are_reported_and_small_messages_cause_no_report
         assert_eq!(*learner.sink.measurements.lock(), []);
 
         delay.send_replace(Some(5));
-        let (large, began) = (Message::ToLearner { epoch: Epoch(1), payload: vec![3; 200_000].into() }, Instant::now());
+        let large = Message::ToLearner { epoch: Epoch(1), payload: vec![3; 200_000].into() };
+        let began = Instant::now();
         leader.send(at_leader, [large.clone()]);
         assert_eq!(learner.sink.message().await, large);
         let reports = learner.sink.measurements.lock().clone();

@@ -51,7 +51,8 @@ async fn all_servers_exchange_notifications() {
         }
     }
     for (from, to) in [(0, 1), (1, 2), (2, 0), (0, 2), (2, 1), (1, 0)] {
-        let (from, to) = (&servers[from], &servers[to]);
+        let from = &servers[from];
+        let to = &servers[to];
         let round = u64::from(from.id.0 * 10 + to.id.0);
         from.carry_out([notify(to.id.0, round)]);
         assert_eq!(to.sink.notified().await, (from.id, notification(round)));
@@ -77,7 +78,8 @@ async fn drops_notifications_from_before_the_link() {
 #[tokio::test]
 async fn link_recovers_when_server_restarts_elsewhere() {
     let mut servers = ensemble(2).await;
-    let (second, first) = (servers.pop().unwrap(), servers.pop().unwrap());
+    let second = servers.pop().unwrap();
+    let first = servers.pop().unwrap();
     first.sink.until_input(&Input::LinkUp(ServerId(2))).await;
     second.peers.stop().await;
     first.sink.until_input(&Input::LinkDown(ServerId(2))).await;
@@ -114,7 +116,8 @@ async fn missing_server_is_reported_down_once() {
 #[tokio::test]
 async fn removed_member_can_be_added_again() {
     let servers = ensemble(2).await;
-    let (first, second) = (&servers[0], &servers[1]);
+    let first = &servers[0];
+    let second = &servers[1];
     first.sink.until_input(&Input::LinkUp(ServerId(2))).await;
     first.carry_out([PeerOutput::MembersChanged(members(&[(1, first.address.to_string())])), notify(2, 1)]);
     first.carry_out([PeerOutput::MembersChanged(members(&addresses(&servers)))]);
@@ -131,7 +134,8 @@ async fn removed_member_can_be_added_again() {
 
 #[tokio::test]
 async fn non_member_is_notified_on_its_own_link() {
-    let (member, joiner) = (TestServer::start(1).await, TestServer::start(9).await);
+    let member = TestServer::start(1).await;
+    let joiner = TestServer::start(9).await;
     member.carry_out([PeerOutput::MembersChanged(members(&[(1, member.address.to_string())]))]);
     joiner.carry_out([PeerOutput::MembersChanged(members(&[(1, member.address.to_string())]))]);
     joiner.sink.until_input(&Input::LinkUp(member.id)).await;

@@ -32,7 +32,9 @@ async fn dialer(name: &str, last_addresses: LastAddresses) -> TestServer {
 
 #[tokio::test]
 async fn last_address_serves_while_lookups_hang_or_fail_and_after_a_restart() {
-    let (name, server, last_addresses) = ("slow:1", TestServer::start(2).await, LastAddresses::default());
+    let name = "slow:1";
+    let server = TestServer::start(2).await;
+    let last_addresses = LastAddresses::default();
     let first = dialer(name, last_addresses.clone()).await;
     assert_eq!(first.sink.next().await, Input::LinkDown(server.id));
     answer(name, &[server.address]);
@@ -54,7 +56,8 @@ async fn last_address_serves_while_lookups_hang_or_fail_and_after_a_restart() {
 
 #[tokio::test]
 async fn moved_server_is_found_while_its_former_address_is_silent() {
-    let (name, server) = ("moving:1", TestServer::start(2).await);
+    let name = "moving:1";
+    let server = TestServer::start(2).await;
     let former = TcpListener::bind("127.0.0.1:0").await.unwrap();
     answer(name, &[former.local_addr().unwrap()]);
     let first = dialer(name, LastAddresses::default()).await;

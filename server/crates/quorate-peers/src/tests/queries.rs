@@ -37,7 +37,8 @@ async fn distant_member_answers_and_released_member_is_not_asked() {
 
 #[tokio::test]
 async fn wait_for_a_silent_member_ends_with_the_timeout_or_with_the_link() {
-    let (first, silent) = (TestServer::start(1).await, TestServer::start(2).await);
+    let first = TestServer::start(1).await;
+    let silent = TestServer::start(2).await;
     silent.peers.queries(Box::new(|_| Box::pin(std::future::pending())));
     let queries = link(&first, &[(2, silent.address.to_string())]).await;
     let timed_out = Unanswered::Failed("no answer within 0.1 s".to_owned());

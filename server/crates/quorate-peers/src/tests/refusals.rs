@@ -21,7 +21,8 @@ async fn refused(dialer: &TestServer, to: u8, at: SocketAddr) -> HelloRefusal {
 
 #[tokio::test]
 async fn rejects_wrong_ensemble_and_wrong_server() {
-    let (dialer, other) = (TestServer::start(1).await, TestServer::start(2).await);
+    let dialer = TestServer::start(1).await;
+    let other = TestServer::start(2).await;
     let foreign = TestServer::start_with(2, Setup { cluster: ClusterId(8), ..Setup::default() }).await;
     assert_eq!(refused(&dialer, 2, foreign.address).await, HelloRefusal::Cluster(ClusterId(8)));
     assert_eq!(refused(&dialer, 3, other.address).await, HelloRefusal::Server { wanted: 3, found: 2 });
@@ -164,14 +165,16 @@ async fn dial_fails_if_no_server_answers() {
     fails(None).await;
     fails(Some(TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap())).await;
     // The kernel accepts the connection, but no process reads from it.
-    let (silent, began) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), Instant::now());
+    let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let began = Instant::now();
     fails(Some(silent.local_addr().unwrap())).await;
     assert!(began.elapsed() >= dial, "failed after {:?}, before the timeout", began.elapsed());
 }
 
 #[tokio::test]
 async fn names_are_resolved_by_the_system() {
-    let (dialer, server) = (TestServer::start(1).await, TestServer::start(2).await);
+    let dialer = TestServer::start(1).await;
+    let server = TestServer::start(2).await;
     dialer.set_addresses(&[(2, format!("localhost:{}", server.address.port()))]);
     dialer.carry_out([PeerOutput::Dial { to: ServerId(2) }]);
     dialer.sink.connected(Origin::Dialed).await;

@@ -16,13 +16,15 @@ fn ack(zxid: u64) -> Message {
 
 fn append(zxid: u64, bytes: usize) -> Message {
     let frame = Frame::encode(FrameKind::Txn, Zxid(zxid), 0, &vec![zxid as u8; bytes]);
-    let (prev, digest) = (LogPosition::default(), Digest::default());
+    let prev = LogPosition::default();
+    let digest = Digest::default();
     Message::Append { epoch: Epoch(1), prev, frames: vec![frame], commit: Zxid::ZERO, digest }
 }
 
 #[tokio::test]
 async fn messages_of_all_sizes_arrive_in_order() {
-    let (learner, leader) = (TestServer::start(1).await, TestServer::start(2).await);
+    let learner = TestServer::start(1).await;
+    let leader = TestServer::start(2).await;
     let (at_learner, at_leader) = connect(&learner, &leader).await;
     let sizes = [10, 100_000, 20, 3_900_000, 1_000_000, 0, 16_384, 65_536];
     let down: Vec<Message> = (1..=40u64).map(|i| append(i, sizes[i as usize % sizes.len()])).collect();
@@ -50,7 +52,8 @@ async fn messages_of_all_sizes_arrive_in_order() {
 
 #[tokio::test]
 async fn close_sends_queued_messages_and_ends_reports() {
-    let (learner, leader) = (TestServer::start(1).await, TestServer::start(2).await);
+    let learner = TestServer::start(1).await;
+    let leader = TestServer::start(2).await;
     let (at_learner, at_leader) = connect(&learner, &leader).await;
     learner.send(at_learner, (1..=50).map(ack));
     let last = append(7, 2_000_000);
@@ -82,7 +85,8 @@ async fn close_sends_queued_messages_and_ends_reports() {
 
 #[tokio::test]
 async fn both_ends_can_close_at_the_same_time() {
-    let (learner, leader) = (TestServer::start(1).await, TestServer::start(2).await);
+    let learner = TestServer::start(1).await;
+    let leader = TestServer::start(2).await;
     let (at_learner, at_leader) = connect(&learner, &leader).await;
     learner.carry_out([PeerOutput::Close { connection: at_learner }]);
     leader.carry_out([PeerOutput::Close { connection: at_leader }]);
@@ -93,7 +97,8 @@ async fn both_ends_can_close_at_the_same_time() {
 
 #[tokio::test]
 async fn malformed_messages_end_only_their_session() {
-    let (learner, leader) = (TestServer::start(1).await, TestServer::start(2).await);
+    let learner = TestServer::start(1).await;
+    let leader = TestServer::start(2).await;
     let (_, at_leader) = connect(&learner, &leader).await;
     let check = async |bytes: &[u8]| {
         let mut call = handshake(&leader, 3).await;
@@ -179,7 +184,8 @@ async fn broken_connection_ends_session_at_other_end() {
 
 #[tokio::test]
 async fn payloads_are_unchanged() {
-    let (learner, leader) = (TestServer::start(1).await, TestServer::start(2).await);
+    let learner = TestServer::start(1).await;
+    let leader = TestServer::start(2).await;
     let (at_learner, at_leader) = connect(&learner, &leader).await;
     for bytes in [0, 1, 100, 20_000, 4_000_000] {
         let payload = Bytes::from(vec![9; bytes]);

@@ -12,7 +12,8 @@ const CHUNK_BYTES: usize = 10_000;
 
 /// Returns a state of about 400 chunks.
 fn tree() -> Tree {
-    let (mut tree, mut pending) = (Tree::new(1), Pending::new(1));
+    let mut tree = Tree::new(1);
+    let mut pending = Pending::new(1);
     tree.advance(Zxid::new(Epoch(3), 0));
     for i in 0..40u8 {
         let zxid = tree.applied().next();
@@ -70,7 +71,8 @@ fn receive_snapshot(connection: ConnectionId, from: &TestServer, base: LogPositi
 
 #[tokio::test]
 async fn receives_and_stores_snapshot() {
-    let (learner, mut leader) = (TestServer::start(1).await, TestServer::start(2).await);
+    let learner = TestServer::start(1).await;
+    let mut leader = TestServer::start(2).await;
     let mut tree = tree();
     let base = write_snapshot(&mut leader, &mut tree);
     let (at_learner, at_leader) = connect(&learner, &leader).await;
@@ -110,7 +112,8 @@ async fn receives_and_stores_snapshot() {
 
 #[tokio::test]
 async fn next_snapshot_waits_for_receive_permit() {
-    let (learner, mut leader) = (TestServer::start(1).await, TestServer::start(2).await);
+    let learner = TestServer::start(1).await;
+    let mut leader = TestServer::start(2).await;
     let mut tree = tree();
     let base = write_snapshot(&mut leader, &mut tree);
     let is_received = |input| matches!(input, Input::SnapshotReceived { .. }).then_some(());
@@ -133,7 +136,8 @@ async fn next_snapshot_waits_for_receive_permit() {
 
 #[tokio::test]
 async fn failed_transfers_are_reported() {
-    let (learner, mut leader) = (TestServer::start(1).await, TestServer::start(2).await);
+    let learner = TestServer::start(1).await;
+    let mut leader = TestServer::start(2).await;
     let mut tree = tree();
     let (at_learner, at_leader) = connect(&learner, &leader).await;
     // The leader has offered no snapshot.
@@ -201,7 +205,8 @@ async fn complete_transfer(learner: &TestServer, leader: &TestServer, base: LogP
 
 #[tokio::test]
 async fn interrupted_transfer_continues_at_its_offset() {
-    let (learner, mut leader) = (TestServer::start(1).await, TestServer::start(2).await);
+    let learner = TestServer::start(1).await;
+    let mut leader = TestServer::start(2).await;
     let base = write_snapshot(&mut leader, &mut tree());
     let intact = read_file(&leader, 1, base);
     interrupt_transfer(&learner, &leader, base).await;
@@ -213,11 +218,13 @@ async fn interrupted_transfer_continues_at_its_offset() {
 
 #[tokio::test]
 async fn transfer_of_another_file_at_the_same_zxid_starts_over() {
-    let (learner, mut leader) = (TestServer::start(1).await, TestServer::start(2).await);
+    let learner = TestServer::start(1).await;
+    let mut leader = TestServer::start(2).await;
     let base = write_snapshot(&mut leader, &mut tree());
     interrupt_transfer(&learner, &leader, base).await;
     // Its chunks begin at the same offsets.
-    let (mut next_leader, mut other) = (TestServer::start(3).await, tree());
+    let mut next_leader = TestServer::start(3).await;
+    let mut other = tree();
     other.advance(base.zxid.next());
     let header = leader.snapshots.read(base.zxid).unwrap().header().clone();
     let mut writer = next_leader.snapshots.begin(&header).unwrap();
@@ -232,7 +239,8 @@ async fn transfer_of_another_file_at_the_same_zxid_starts_over() {
 
 #[tokio::test]
 async fn transfer_ends_with_its_session() {
-    let (learner, mut leader) = (TestServer::start(1).await, TestServer::start(2).await);
+    let learner = TestServer::start(1).await;
+    let mut leader = TestServer::start(2).await;
     let mut tree = tree();
     let base = write_snapshot(&mut leader, &mut tree);
     let (at_learner, at_leader) = connect(&learner, &leader).await;

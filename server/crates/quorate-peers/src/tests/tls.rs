@@ -49,7 +49,8 @@ async fn servers_with_common_authority_connect() {
 
 #[tokio::test]
 async fn rejects_servers_without_valid_certificate() {
-    let (ours, other) = (Authority::new(), Authority::new());
+    let ours = Authority::new();
+    let other = Authority::new();
     let server = start(2, files(&ours, "127.0.0.1", &ours)).await;
     // The impostor trusts this ensemble's authority, but has a certificate of another authority.
     let impostor = start(3, files(&other, "127.0.0.1", &ours)).await;
@@ -110,7 +111,8 @@ async fn certificate_of_caller_must_be_valid_for_its_host() {
 
 #[test]
 fn authority_of_clients_must_differ() {
-    let (ours, other) = (Authority::new(), Authority::new());
+    let ours = Authority::new();
+    let other = Authority::new();
     let files = files(&ours, "127.0.0.1", &ours);
     assert!(files.check_authorities(&other.ca().into()).is_ok());
     let error = files.check_authorities(&ours.ca().into()).unwrap_err().to_string();
@@ -130,7 +132,8 @@ fn errors_name_unusable_files() {
 
 #[tokio::test]
 async fn reloads_changed_certificates() {
-    let (before, after) = (Authority::new(), Authority::new());
+    let before = Authority::new();
+    let after = Authority::new();
     let ours = files(&before, "127.0.0.1", &before);
     let server = start(2, ours.clone()).await;
     let newcomer = start(3, files(&after, "127.0.0.1", &after)).await;

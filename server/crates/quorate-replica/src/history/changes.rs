@@ -101,11 +101,12 @@ impl<'a> ChangeRef<'a> {
                 stat: change.stat,
                 // Small data is a part of a buffer with many records. Without a copy, an event that a slow client has
                 // not read would keep the whole buffer allocated.
-                data: change.data.as_ref().filter(|_| with_data).map(|data| match data.len() < SHARED_VALUE_BYTES {
-                    true => Bytes::copy_from_slice(data),
-                    false => data.clone(),
-                }),
-                previous_data: change.previous_data.clone().filter(|_| with_previous_data),
+                data: match &change.data {
+                    Some(data) if with_data && data.len() < SHARED_VALUE_BYTES => Some(Bytes::copy_from_slice(data)),
+                    Some(data) if with_data => Some(data.clone()),
+                    _ => None,
+                },
+                previous_data: if with_previous_data { change.previous_data.clone() } else { None },
             },
         }
     }

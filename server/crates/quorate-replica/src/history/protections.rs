@@ -97,7 +97,8 @@ mod tests {
 
     #[test]
     fn protections_beyond_the_maximum_still_hide_their_past() {
-        let (mut history, tree) = (ChangeHistory::new(Zxid::ZERO, 1 << 20), Tree::new(1));
+        let mut history = ChangeHistory::new(Zxid::ZERO, 1 << 20);
+        let tree = Tree::new(1);
         for number in 1..=2 * PROTECTIONS_MAX as u64 {
             let acl = Acl::new(alloc::vec![SubtreeEntry::Protected.with(Perms(0))]);
             let path = if number == 2 { "/tenants/bank/a".into() } else { format!("/teams/{number}") };

@@ -30,7 +30,8 @@ pub(crate) struct Prefixes {
 
 impl Prefixes {
     pub(crate) fn of(path: &str) -> Prefixes {
-        let (mut prefixes, mut hash) = (Prefixes::default(), 0);
+        let mut prefixes = Prefixes::default();
+        let mut hash = 0;
         for name in path.as_bytes().split(|byte| *byte == b'/').filter(|name| !name.is_empty()).take(LEVELS) {
             hash = FixedState::with_seed(hash).hash_one(name);
             prefixes.hashes[prefixes.levels] = (hash ^ hash >> 32) as u32;
@@ -50,7 +51,9 @@ pub(super) struct ChangedSubtrees([u64; 32]);
 
 impl ChangedSubtrees {
     pub(super) fn add(&mut self, path: Prefixes) {
-        path.hashes().for_each(|hash| self.0[hash >> 27] |= 1 << (hash >> 21 & 63));
+        for hash in path.hashes() {
+            self.0[hash >> 27] |= 1 << (hash >> 21 & 63);
+        }
     }
 
     pub(super) fn may_contain(&self, path: Prefixes) -> bool {
@@ -79,7 +82,9 @@ impl LastChanges {
     /// Changes have to be added in their order.
     pub(super) fn add(&mut self, path: Prefixes, at: Resume) {
         self.anywhere = at;
-        self.slots_of(path).for_each(|slot| self.slots[slot] = at);
+        for slot in self.slots_of(path) {
+            self.slots[slot] = at;
+        }
     }
 
     fn is_quiet(&self, path: Prefixes, since: Resume) -> bool {

@@ -216,7 +216,8 @@ impl Segment {
             self.bodies.extend_from_slice(data);
         }
         self.paths.push_str(path);
-        let (path_end, body_end) = (self.paths.len() as u32, self.bodies.len() as u32);
+        let path_end = self.paths.len() as u32;
+        let body_end = self.bodies.len() as u32;
         self.changes.push(ChangeHeader { path_end, body_end, kind: *kind });
     }
 
@@ -499,8 +500,8 @@ impl<'a> PackedChange<'a> {
             false => StoredData::Inline(body.rest()),
         });
         stat.data_length = stat.data_length.wrapping_add(data.or(previous).map_or(0, StoredData::len));
-        let data = data.filter(|_| with_data).map(StoredData::share);
-        let previous_data = previous.filter(|_| with_previous_data).map(StoredData::share);
+        let data = if with_data { data.map(StoredData::share) } else { None };
+        let previous_data = if with_previous_data { previous.map(StoredData::share) } else { None };
         (Event { kind, zxid, index, path: String::from(path), stat, data, previous_data }, before_image)
     }
 }

@@ -114,7 +114,8 @@ fn all_content_of_changes_is_counted() {
         history.bytes() / 10_000
     };
     let check = |name: &str, more: usize, make: &dyn Fn(Zxid) -> Change| {
-        let (found, plain) = (bytes_of(make), bytes_of(&|zxid| change(zxid, 0, 0)));
+        let found = bytes_of(make);
+        let plain = bytes_of(&|zxid| change(zxid, 0, 0));
         // Both sizes include the unused capacity of the last segment: up to 8 B for each change.
         assert!((more - 8..more + more / 7 + 8).contains(&(found - plain)), "{name}: {found} B, {plain} B without");
     };
@@ -156,7 +157,8 @@ fn ordinary_changes_take_less_than_100_bytes_besides_their_data() {
         let make = |at: u32| {
             let zxid = z(1_000_000 + at);
             let path = format!("/services/billing/{:08x}", at % 5_000);
-            let (acl, parent_acl) = (acl.clone(), acl.clone());
+            let parent_acl = acl.clone();
+            let acl = acl.clone();
             let stat = stat(at);
             let parent = Stat { pzxid: z(999_000 + at), cversion: 2 * at as i32, num_children: 5_000, ..stat };
             let before_image =
@@ -217,7 +219,8 @@ fn change_larger_than_the_window_clears_it() {
 #[test]
 fn gap_prevents_resuming_from_before_it() {
     let mut history = example();
-    let (middle, end) = (history.cursor_after(Resume { zxid: z(4), index: u32::MAX }).unwrap(), history.end_cursor());
+    let middle = history.cursor_after(Resume { zxid: z(4), index: u32::MAX }).unwrap();
+    let end = history.end_cursor();
     history.push_gap(z(20), 0);
     assert!(history.read(middle).is_none());
     assert!(history.read(end).is_none(), "the changes in the gap are unknown");

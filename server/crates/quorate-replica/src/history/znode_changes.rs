@@ -34,7 +34,8 @@ impl ChangeHistory {
         caller: &Caller,
         tree: &Tree,
     ) -> Result<(HistoryPage, usize), Error> {
-        let (top, &HistoryQuery { recursive, before, limit, .. }) = (query.path.as_str(), query);
+        let top = query.path.as_str();
+        let &HistoryQuery { recursive, before, limit, .. } = query;
         tree.check_tenant(top, caller)?;
         if tree.acl(top).is_some_and(|acl| !acl::permits(&acl, caller, Perms::READ)) {
             return Err(Error::at(Code::NoAuth, top, "reading the changes of a znode requires READ on it"));
@@ -60,14 +61,16 @@ impl ChangeHistory {
             return Ok((HistoryPage { since: before.0, since_time_ms, is_cut_short: false, ..page }, filter.compared));
         }
         let compared_max = filter.compared + COMPARED_MAX;
-        let (mut bytes, mut last) = (0, before);
+        let mut bytes = 0;
+        let mut last = before;
         for txn in self.txns_through(before.0).take_while(|txn| txn.zxid > since) {
             let StoredTxn { zxid, time_ms, author, changes } = txn;
             let end = if zxid == before.0 { changes.len().min(before.1 as usize) } else { changes.len() };
             let mut is_wider = None;
             for index in (0..end).rev() {
                 let change = changes.get(index);
-                let (is_spent, is_shown) = (filter.compared >= compared_max, filter.shows(change));
+                let is_spent = filter.compared >= compared_max;
+                let is_shown = filter.shows(change);
                 let is_full = page.changes.len() >= limit as usize || bytes >= PAGE_BYTES_MAX;
                 // The page of a single znode has whole txns, because its clients may continue from a zxid alone.
                 let last_shown = page.changes.last().map(|change| &change.event);

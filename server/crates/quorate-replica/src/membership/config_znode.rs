@@ -62,10 +62,12 @@ impl ConfigZnode {
         if has_valid_mzxid && present.as_deref() == Some(text(mzxid).as_bytes()) {
             return;
         }
-        let (mut proposed, wall_ms) = (Zxid::ZERO, cx.now.wall_ms);
+        let mut proposed = Zxid::ZERO;
+        let wall_ms = cx.now.wall_ms;
         cx.propose_internal(|pending, tree, zxid| {
             proposed = zxid;
-            let (data, precondition) = (Some(Bytes::from(text(zxid))), Precondition::None);
+            let data = Some(Bytes::from(text(zxid)));
+            let precondition = Precondition::None;
             let op = Update::Write(WriteOp::SetData { path: path(), data, precondition, create: None });
             pending.prepare_internal(tree, &op, SessionId::NONE, zxid, wall_ms)
         });
@@ -80,7 +82,7 @@ pub(crate) fn settled_members(cx: &Context) -> Option<&Members> {
 
 /// The newest configuration if this server leads, and no reconfiguration is in progress.
 fn publishable_members(cx: &Context) -> Option<&Members> {
-    settled_members(cx).filter(|_| cx.agreement.is_established_leader())
+    if cx.agreement.is_established_leader() { settled_members(cx) } else { None }
 }
 
 /// The content of the znode; `None` before a leader has written it.

@@ -38,7 +38,9 @@ impl MemberLists {
     /// Sends this server's list to the leader, if the leader supports lists.
     pub(super) fn send(&self, cx: &mut Context) {
         let is_supported = cx.agreement.zab.features_of(cx.agreement.leader()).contains(Features::MEMBER_LISTS);
-        if let Some(list) = self.own.clone().filter(|_| is_supported) {
+        if let Some(list) = self.own.clone()
+            && is_supported
+        {
             cx.agreement.send_to_leader(&ToLeader::MemberList(list));
         }
     }
@@ -64,7 +66,10 @@ impl MemberLists {
 
     /// The list that enough voters announce to replace the current configuration.
     fn majority_list(&self, me: ServerId, configs: &Configs) -> Option<&Members> {
-        let present = configs.newest().filter(|_| configs.pending().is_none())?;
+        if configs.pending().is_some() {
+            return None;
+        }
+        let present = configs.newest()?;
         let announced_by = |server| if server == me { self.own.as_ref() } else { self.announced.get(&server) };
         let candidates = self.announced.values().chain(&self.own);
         let mut wanted = candidates.filter(|list| list.version == present.version && !has_same_roles(list, present));
@@ -107,7 +112,8 @@ mod tests {
 
     #[test]
     fn list_needs_a_majority_of_the_current_voters() {
-        let (five, three) = (list(7, &[1, 2, 3, 4, 5]), list(7, &[1, 2, 3]));
+        let five = list(7, &[1, 2, 3, 4, 5]);
+        let three = list(7, &[1, 2, 3]);
         let new = || Some(three.clone());
         assert_eq!(majority_list(&five, &[new(), new()]), None);
         assert_eq!(majority_list(&five, &[new(), new(), Some(list(7, &[1, 2, 4]))]), None);
@@ -117,7 +123,8 @@ mod tests {
 
     #[test]
     fn half_of_the_voters_can_remove_the_other_half() {
-        let (six, new) = (list(7, &[1, 2, 3, 4, 5, 6]), Some(list(7, &[4, 5, 6])));
+        let six = list(7, &[1, 2, 3, 4, 5, 6]);
+        let new = Some(list(7, &[4, 5, 6]));
         assert_eq!(majority_list(&six, &[None, None, None, new.clone(), new.clone()]), None);
         assert_eq!(majority_list(&six, &[None, None, None, new.clone(), new.clone(), new.clone()]), new);
         let fewer = Some(list(7, &[5, 6]));

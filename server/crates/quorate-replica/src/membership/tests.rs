@@ -368,7 +368,8 @@ fn low_disks_are_listed_for_the_servers_that_can_read_that() {
 #[test]
 fn server_without_an_answer_from_its_leader_returns_its_own_view() {
     let mut world = World::new(&[]);
-    let (leader, follower) = (world.leader(), world.follower());
+    let leader = world.leader();
+    let follower = world.follower();
     world.disconnected.insert(leader);
     assert_eq!(world.members(follower), None, "the leader may still answer");
     let tag = Tag(world.last_tag);
@@ -467,7 +468,8 @@ fn concurrent_equal_change_waits_and_a_different_one_is_rejected() {
 #[test]
 fn leader_transfers_leadership_to_the_only_remaining_member() {
     let mut world = World::new(&[]);
-    let (leader, last) = (world.leader(), world.follower());
+    let leader = world.leader();
+    let last = world.follower();
     let removed: Vec<ServerId> = world.ids().into_iter().filter(|id| *id != last).collect();
     assert!(world.reconfigure(leader, incremental(&[], &removed)).unwrap().is_ok());
     world.advance(5_000);
@@ -487,7 +489,8 @@ fn leadership_is_transferred_to_the_requested_server() {
             assert_eq!(world.leader(), target);
         }
     }
-    let (leader, follower) = (world.leader(), world.follower());
+    let leader = world.leader();
+    let follower = world.follower();
     let tag = world.send(follower, LeaderOp::TransferLeadership { target: None });
     world.advance(500);
     assert_ne!(world.leader(), leader);
@@ -504,7 +507,8 @@ fn transfer_to_a_server_that_cannot_lead_is_rejected() {
         assert_eq!(rejected(ServerId(9)), Some(Code::NoServer));
         assert_eq!(rejected(FOUR), Some(Code::BadArguments));
     }
-    let (follower, leader) = (world.follower(), world.leader());
+    let follower = world.follower();
+    let leader = world.leader();
     let offline = [ONE, TWO, THREE].into_iter().find(|id| *id != leader && *id != follower).unwrap();
     world.disconnect(offline);
     world.advance(3_000);
@@ -517,12 +521,14 @@ fn transfer_to_a_server_that_cannot_lead_is_rejected() {
 #[test]
 fn failed_transfer_and_writes_during_it_are_answered() {
     let mut world = World::new(&[]);
-    let (leader, follower) = (world.leader(), world.follower());
+    let leader = world.leader();
+    let follower = world.follower();
     let target = [ONE, TWO, THREE].into_iter().find(|id| *id != leader && *id != follower).unwrap();
     // The target receives nothing, and no server has noticed that yet. So it lacks a txn, and cannot become the leader.
     world.disconnected.insert(target);
     let create = |path| {
-        let (path, acl) = (Path::new(path).unwrap(), quorate_types::Acl::OPEN.entries());
+        let path = Path::new(path).unwrap();
+        let acl = quorate_types::Acl::OPEN.entries();
         Update::Write(WriteOp::Create { path, data: None, acl, mode: CreateMode::Persistent, parents: false })
     };
     assert!(world.request(leader, create("/a")).is_some_and(|response| response.is_ok()));
@@ -611,7 +617,8 @@ fn slow_and_low_disks_do_not_exchange_leadership() {
 #[test]
 fn state_is_ahead_of_the_disk_only_by_the_room_of_the_log() {
     let mut world = World::new(&[]);
-    let (leader, follower) = (world.leader(), world.follower());
+    let leader = world.leader();
+    let follower = world.follower();
     world.slow.insert(follower, SlowDisk { sync_ms: 1_000_000_000, ..SlowDisk::default() });
     let lead = |world: &World| {
         let status = world.servers[&follower].replica.status();
@@ -632,7 +639,8 @@ fn state_is_ahead_of_the_disk_only_by_the_room_of_the_log() {
 #[test]
 fn snapshot_on_a_full_disk_needs_no_more_log() {
     let mut world = World::new(&[]);
-    let (leader, follower) = (world.leader(), world.follower());
+    let leader = world.leader();
+    let follower = world.follower();
     world.slow.insert(follower, SlowDisk { sync_ms: 1_000_000_000, ..SlowDisk::default() });
     // Before the disk is full, the log thread reports that space is short.
     world.step(follower, Input::Disk(DiskInput::Space(SpaceLevel::Short)));

@@ -50,7 +50,8 @@ impl Transfers {
     }
 
     pub(super) fn on_leader_found(&mut self, cx: &mut Context) {
-        let (leader, me) = (cx.agreement.leader(), cx.config.server);
+        let leader = cx.agreement.leader();
+        let me = cx.config.server;
         // If the old leader leads again, other servers wait, because the transfer may still succeed. The old leader
         // itself knows that the transfer has failed.
         for Transfer { requester, target, old_leader, .. } in

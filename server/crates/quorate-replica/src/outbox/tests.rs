@@ -345,7 +345,9 @@ impl Model {
         if self.bytes() > LIMITS.bytes_max && self.queue.len() > 1 {
             self.queue.retain(|(ids, delivery, _)| !ids.is_empty() || !matches!(delivery, Delivery::Watch { .. }));
             if self.bytes() > LIMITS.bytes_max - LIMITS.bytes_max / 8 {
-                (self.is_lost, self.queue, self.lagged) = (true, Vec::new(), Vec::new());
+                self.is_lost = true;
+                self.queue = Vec::new();
+                self.lagged = Vec::new();
             }
         }
     }
@@ -379,7 +381,8 @@ impl Model {
     }
 
     fn pop(&mut self, bytes_max: usize) -> Vec<Delivery> {
-        let (mut moved, mut popped) = (0, Vec::new());
+        let mut moved = 0;
+        let mut popped = Vec::new();
         while let Some((ids, delivery, bytes)) = self.queue.first().cloned() {
             let is_canceled = ids.is_empty() && matches!(delivery, Delivery::Watch { .. });
             if !is_canceled && moved > 0 && moved + bytes > bytes_max {
@@ -409,7 +412,8 @@ fn is_first_or_last(delivery: &Delivery) -> bool {
 fn strip_reasons(mut deliveries: Vec<Delivery>) -> Vec<Delivery> {
     for delivery in &mut deliveries {
         if let Delivery::Watch { item: WatchItem::Canceled { error, resume, .. }, .. } = delivery {
-            (*error, *resume) = (None, Zxid::ZERO);
+            *error = None;
+            *resume = Zxid::ZERO;
         }
     }
     deliveries
@@ -447,7 +451,8 @@ proptest! {
 
     #[test]
     fn outbox_matches_model(actions in actions()) {
-        let (mut outbox, mut model) = (Outbox::new(LIMITS), Model::default());
+        let mut outbox = Outbox::new(LIMITS);
+        let mut model = Model::default();
         let mut unfinished = Vec::new();
         for (step, action) in actions.into_iter().enumerate() {
             let zxid = step as u64 + 1;

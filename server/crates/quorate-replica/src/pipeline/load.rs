@@ -161,13 +161,16 @@ impl Load {
 
     /// Computes the windows of all tenants, if enough time has passed for writes to be answered.
     pub(crate) fn tick(&mut self) {
-        let (elapsed_ms, queue_ms, is_shared) = (self.now_ms - self.windows_ms, self.queue_ms(), self.is_shared);
+        let elapsed_ms = self.now_ms - self.windows_ms;
+        let queue_ms = self.queue_ms();
+        let is_shared = self.is_shared;
         if elapsed_ms < queue_ms {
             return;
         }
         self.windows_ms = self.now_ms;
         self.tenants.retain(|_, load| {
-            let (answered, events) = (take(&mut load.answered_bytes), take(&mut load.event_bytes));
+            let answered = take(&mut load.answered_bytes);
+            let events = take(&mut load.event_bytes);
             load.window = if answered > 0 {
                 let events = if is_shared { events / EVENT_BYTES_PER_BYTE } else { 0 };
                 let min = (WINDOW_MIN as u64 * answered).div_ceil(answered + events);

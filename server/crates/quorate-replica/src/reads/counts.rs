@@ -114,7 +114,8 @@ impl Counts {
 
     /// Whether another count may wait. Tenants leave room for each other.
     fn has_capacity_for(&self, tenant: Option<&TenantName>) -> bool {
-        let (waiting, max) = (self.waiting.len(), limits::COUNTS_WAITING_MAX);
+        let waiting = self.waiting.len();
+        let max = limits::COUNTS_WAITING_MAX;
         if tenant.is_none() {
             return waiting < max;
         }
@@ -186,7 +187,9 @@ mod tests {
 
     fn add(counts: &mut Counts, tag: usize, tenant: Option<TenantName>) {
         let caller = Arc::new(Caller { tenant, ..Caller::anonymous() });
-        let (outbox, tag, counted) = (OutboxId(1), Tag(tag as u64), Counted::Descendants(Path::root()));
+        let outbox = OutboxId(1);
+        let tag = Tag(tag as u64);
+        let counted = Counted::Descendants(Path::root());
         counts.waiting.push_back(CountRequest { outbox, tag, caller, counted, deadline_ms: u64::MAX });
     }
 

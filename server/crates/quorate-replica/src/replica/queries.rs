@@ -27,7 +27,8 @@ impl Replica {
     pub fn footprint(&self) -> crate::Footprint {
         let pinned = self.cx.tree.memory().views;
         let old_versions = pinned + self.watches.rolled_back_bytes();
-        let (history, watches) = (self.watches.history().bytes(), self.watches.bytes());
+        let history = self.watches.history().bytes();
+        let watches = self.watches.bytes();
         let kept = crate::memory::kept_bytes(&self.cx.tree, self.watches.history());
         crate::Footprint { znodes: self.cx.tree.memory_in_use() - pinned, history, watches, old_versions, kept }
     }

@@ -145,7 +145,8 @@ impl Server {
     /// Sends a write with a deadline while the disk reports nothing. Returns the error with which the write times out,
     /// [`limits::REFUSAL_MARGIN_MS`] before this deadline.
     fn time_out(&mut self, write: Update) -> Error {
-        let (outbox, deadline_ms) = (99, self.now.monotonic_ms + 1_000);
+        let outbox = 99;
+        let deadline_ms = self.now.monotonic_ms + 1_000;
         self.open(outbox, Order::None);
         self.request(outbox, 1, Request { deadline_ms, ..request(write) });
         self.stall(1_000 - limits::REFUSAL_MARGIN_MS);
@@ -592,7 +593,8 @@ fn restart_recovers_the_same_state() {
         server.send(1, tag, create(&std::format!("/{tag}"), CreateMode::Persistent));
     }
     server.sync_all();
-    let (digest, applied) = (server.replica.tree().digest(), server.replica.tree().applied());
+    let digest = server.replica.tree().digest();
+    let applied = server.replica.tree().applied();
     for commit in [Zxid::ZERO, Zxid(applied.0 - 10), applied] {
         let again = Config { boot_id: 2, ..config() };
         let mut restarted = Server::start(again, server.log.clone(), server.promise, commit);
@@ -665,7 +667,8 @@ fn unexpected_snapshot_is_ignored() {
     server.open(1, Order::Fifo);
     server.send(1, 1, create("/a", CreateMode::Persistent));
     server.sync_all();
-    let (zxid, before) = (server.replica.tree().applied(), server.replica.status().snapshot);
+    let zxid = server.replica.tree().applied();
+    let before = server.replica.status().snapshot;
     server.step(Input::Disk(DiskInput::SnapshotWritten {
         position: LogPosition { zxid, chain: 0 },
         oldest_kept: Some(zxid),
@@ -872,7 +875,8 @@ fn nothing_is_applied_after_an_unknown_txn() {
         server.sync_all();
     }
     let digest = Digest { zxid: server.replica.tree().applied(), value: server.replica.tree().digest() };
-    let (mut log, mut chain) = (Vec::new(), 0);
+    let mut log = Vec::new();
+    let mut chain = 0;
     let unknown = server.log.len() - 2;
     for (index, frame) in server.log.iter().enumerate() {
         let payload = if index == unknown { Bytes::from_static(b"\xff") } else { frame.payload() };
@@ -884,7 +888,8 @@ fn nothing_is_applied_after_an_unknown_txn() {
     let mut second = Server::start(config(), log, server.promise, before);
     second.replica.scrubber.on_leader_digest(digest, &mut second.replica.cx);
     second.sync_all();
-    let (halted, applied) = (second.replica.effects().halted, second.replica.tree().applied());
+    let halted = second.replica.effects().halted;
+    let applied = second.replica.tree().applied();
     assert_eq!(applied, before);
     assert!(matches!(halted, Some(crate::Halted::UnknownTxn(_))));
 }

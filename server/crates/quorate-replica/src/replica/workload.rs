@@ -53,7 +53,8 @@ impl Workload<'_> {
     }
 
     pub(crate) fn has_reached_write_limits(self, factor: usize) -> bool {
-        let (last, applied) = (self.0.cx.agreement.zab.history().last(), self.0.cx.tree.applied());
+        let last = self.0.cx.agreement.zab.history().last();
+        let applied = self.0.cx.tree.applied();
         // The difference of two zxids is a number of records only within one epoch.
         let records = last.0.saturating_sub(applied.0);
         let bytes = self.0.in_flight.bytes().max(self.0.cx.agreement.unapplied_bytes() as u64);

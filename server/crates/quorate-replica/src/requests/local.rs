@@ -26,7 +26,8 @@ impl Replica {
     }
 
     pub(crate) fn try_answer(&mut self, local: LocalRequest) {
-        let (outbox, tag) = (local.outbox, local.tag);
+        let outbox = local.outbox;
+        let tag = local.tag;
         match self.answer_or_wait(local) {
             Ok(None) => {}
             Ok(Some((zxid, response))) => self.cx.answer_at(zxid, outbox, tag, response),
@@ -49,7 +50,8 @@ impl Replica {
             return Ok(None);
         }
         if local.arrival.is_unheard && self.hear_keep_alive(&local.request) {
-            (local.arrival, local.has_read_index) = (self.cx.arrival(), false);
+            local.arrival = self.cx.arrival();
+            local.has_read_index = false;
         }
         if !timeline::is_current(&local.request, &self.cx.tree) {
             return self.wait_for_timeline(local);
@@ -94,7 +96,8 @@ impl Replica {
         }
         takeover::check_local(request, &self.cx)?;
         let is_ending = session_check.as_ref().is_err_and(|error| error.code() == Code::SessionExpired);
-        let doubted = request.session.filter(|_| is_ending || session_check.is_ok() && request.op == LocalOp::Touch);
+        let is_doubted = is_ending || session_check.is_ok() && request.op == LocalOp::Touch;
+        let doubted = if is_doubted { request.session } else { None };
         match doubted.and_then(|(session, _)| self.sessions.proposed_end(session, &self.cx)) {
             None => session_check?,
             // The end comes after a later write of this client.
@@ -149,11 +152,15 @@ impl Replica {
         let cx = &mut self.cx;
         let response = match request.op {
             LocalOp::Read { op: ReadOp::CountDescendants { path }, .. } => {
-                let (caller, deadline_ms, counted) = (request.caller, request.deadline_ms, Counted::Descendants(path));
+                let caller = request.caller;
+                let deadline_ms = request.deadline_ms;
+                let counted = Counted::Descendants(path);
                 return self.counts.count(CountRequest { outbox, tag, caller, counted, deadline_ms }, cx);
             }
             LocalOp::Size(query) => {
-                let (caller, deadline_ms, counted) = (request.caller, request.deadline_ms, Counted::Size(query));
+                let caller = request.caller;
+                let deadline_ms = request.deadline_ms;
+                let counted = Counted::Size(query);
                 return self.counts.count(CountRequest { outbox, tag, caller, counted, deadline_ms }, cx);
             }
             LocalOp::Read { ref op, watch } => {

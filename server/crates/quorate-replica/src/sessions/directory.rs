@@ -253,7 +253,8 @@ impl Directory {
 
     /// Describes a session, except for its tenant.
     fn describe(&self, session: Session, caller: &Caller, table: &SessionTable, cx: &Context) -> ListedSession {
-        let (tree, Session { id, timeout_ms, .. }) = (&cx.tree, session);
+        let tree = &cx.tree;
+        let Session { id, timeout_ms, .. } = session;
         let mut ephemerals = tree.some_ephemerals(id, LISTED_EPHEMERALS_MAX);
         let opened_ms = self.opened_ms.get(&id).copied();
         let since_ms = opened_ms.unwrap_or_else(|| {

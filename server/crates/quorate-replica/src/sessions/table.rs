@@ -94,8 +94,10 @@ impl SessionTable {
         let session = self.sessions.get_or_default(id);
         // The end of the session may have been proposed, and the proposal lost with its leader. Then the timeout starts
         // again, and the session may have left its bucket.
-        (session.close_reason, session.claims) = (None, 0);
-        (session.timeout_ms, session.deadline_ms) = (u64::from(timeout_ms), deadline_ms);
+        session.close_reason = None;
+        session.claims = 0;
+        session.timeout_ms = u64::from(timeout_ms);
+        session.deadline_ms = deadline_ms;
         if session.bucket.is_none() {
             session.bucket = Some(bucket(deadline_ms));
             self.by_bucket.insert((bucket(deadline_ms), id));
@@ -105,7 +107,8 @@ impl SessionTable {
     /// Extends the deadline of a session. Returns its timeout, or `None` if the session is ending or unknown.
     pub(crate) fn touch(&mut self, id: SessionId) -> Option<u32> {
         let session = self.sessions.get_mut(&id).filter(|session| session.close_reason.is_none())?;
-        (session.deadline_ms, session.claims) = (self.clock_ms + session.timeout_ms, 0);
+        session.deadline_ms = self.clock_ms + session.timeout_ms;
+        session.claims = 0;
         Some(session.timeout_ms as u32)
     }
 
@@ -375,7 +378,9 @@ mod tests {
 
     #[test]
     fn last_attached_outbox_owns_the_session() {
-        let (mut sessions, one, two) = (SessionTable::new(0), OutboxId(1), OutboxId(2));
+        let mut sessions = SessionTable::new(0);
+        let one = OutboxId(1);
+        let two = OutboxId(2);
         sessions.start_timeout(ID, 1_000);
         let owner = |outbox| SessionOwner { outbox, grant: Grant::default() };
         assert_eq!(sessions.set_owner(ID, owner(one)), None);

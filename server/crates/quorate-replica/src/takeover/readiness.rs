@@ -50,7 +50,8 @@ struct Unexplained {
 impl Unexplained {
     /// `one` and `several` follow the number.
     fn describe(&self, one: &str, several: &str) -> Option<String> {
-        let (count, ids) = (self.count, list(self.candidates.iter()));
+        let count = self.count;
+        let ids = list(self.candidates.iter());
         let among = if count < self.candidates.len() { ", among" } else { ":" };
         (count > 0).then(|| format!("{count} {}{among} {ids}", if count == 1 { one } else { several }))
     }
@@ -194,7 +195,9 @@ impl Readiness {
     fn different_rules(&self, cx: &Context) -> impl Iterator<Item = String> {
         let mut servers: BTreeMap<&str, Vec<ServerId>> = BTreeMap::new();
         for RelayReport { relays, findings, .. } in self.recent_reports(cx) {
-            findings.differences.iter().for_each(|text| servers.entry(text).or_default().push(relays.server));
+            for text in &findings.differences {
+                servers.entry(text).or_default().push(relays.server);
+            }
         }
         servers.into_iter().map(|(difference, servers)| format!("{difference} (server {})", list(servers.iter())))
     }

@@ -68,7 +68,8 @@ impl GroupKey {
 impl Watches {
     /// Checks the live watches, before they get the `changes` of the txn that `tree` has just applied.
     pub(super) fn check_live_access(&mut self, tree: &Tree, changes: &[Change], out: &mut Effects) {
-        let (registry, mut ended) = (self.live.registry(), BTreeSet::new());
+        let registry = self.live.registry();
+        let mut ended = BTreeSet::new();
         if registry.is_empty() {
             return;
         }
@@ -106,7 +107,9 @@ impl Watches {
             .filter(|(sent, group)| group.key.has_other_access_since(checked.max(*sent), &self.history, tree))
             .map(|(_, group)| (group.key.clone(), group.watches.clone()))
             .collect();
-        ended.into_iter().for_each(|(key, watches)| self.end_for_access(&key, watches, tree, out));
+        for (key, watches) in ended {
+            self.end_for_access(&key, watches, tree, out);
+        }
     }
 
     /// Ends watches that have the same position, unless their outbox is closed.

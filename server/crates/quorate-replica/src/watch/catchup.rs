@@ -72,7 +72,8 @@ impl CatchUp {
         key: &GroupKey,
         watch: WatchId,
     ) -> (CohortId, GroupMember) {
-        let (cohorts, hash_seed) = (&mut self.cohorts, self.hash_seed);
+        let cohorts = &mut self.cohorts;
+        let hash_seed = self.hash_seed;
         let id = *self
             .by_cursor
             .entry(cursor)
@@ -127,7 +128,8 @@ impl CatchUp {
         let mut outcome = Outcome::Paused;
         while slice.has_budget() && next.is_none_or(|cursor| cohort.cursor < cursor) {
             if let Some(skipped) = (paths.len() <= SKIPPING_GROUPS_MAX).then(|| reader.skip_others(&paths)).flatten() {
-                (cohort.cursor, cohort.sent_zxid) = (reader.cursor(), cohort.sent_zxid.max(skipped));
+                cohort.cursor = reader.cursor();
+                cohort.sent_zxid = cohort.sent_zxid.max(skipped);
                 slice.charge(1, 0);
                 continue;
             }

@@ -27,7 +27,8 @@ pub(super) struct InitialState {
 impl InitialState {
     /// Returns the next events of the initial state, and whether they are the last ones.
     pub(super) fn read(&self, traversal: &mut Traversal, tree: &Tree, slice: &mut Slice) -> (Vec<Event>, bool) {
-        let (mut events, bytes_before) = (Vec::new(), slice.bytes);
+        let mut events = Vec::new();
+        let bytes_before = slice.bytes;
         while slice.has_budget() && bytes_before - slice.bytes < ITEM_BYTES {
             let Some(mut item) = traversal.next(tree, slice) else { return (events, true) };
             let is_visible = Visibility::new(tree.tenants(), &item.path).includes(&self.key.caller);
@@ -73,7 +74,7 @@ impl InitialState {
     /// after the whole txn.
     fn event(&self, item: WalkItem, zxid: Zxid, may_read: bool) -> Event {
         let WalkItem { path, stat, data, .. } = item;
-        let data = data.filter(|_| self.key.options.with_data && may_read);
+        let data = if self.key.options.with_data && may_read { data } else { None };
         Event { kind: ChangeKind::Created, zxid, index: u32::MAX, path, stat, data, previous_data: None }
     }
 }

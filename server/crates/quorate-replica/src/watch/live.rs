@@ -77,7 +77,8 @@ impl LiveWatches {
     pub(super) fn mark_progress(&mut self, applied: Zxid, groups_max: usize, out: &mut Effects) {
         if core::mem::take(&mut self.marks_all) {
             for (_, id) in &self.due {
-                let (group, item) = (self.registry.group(*id), WatchItem::Progress(applied));
+                let group = self.registry.group(*id);
+                let item = WatchItem::Progress(applied);
                 out.outbox.push((group.key.outbox, Delivery::Watch { watches: group.recipients(), item }));
             }
         }
@@ -98,7 +99,8 @@ impl LiveWatches {
     }
 
     pub(super) fn mark_all(&mut self) {
-        (self.marks_all, self.has_unmarked) = (true, true);
+        self.marks_all = true;
+        self.has_unmarked = true;
     }
 
     pub(super) fn has_unmarked(&self) -> bool {

@@ -290,10 +290,16 @@ impl Registry {
             ChangeKind::DataChanged => false,
         };
         if let Some(watchers) = by_path.get(change.path) {
-            watchers.node.iter().for_each(|group| add_match(*group, Relation::Watched));
-            watchers.recursive.iter().for_each(|group| add_match(*group, Relation::Watched));
+            for group in &watchers.node {
+                add_match(*group, Relation::Watched);
+            }
+            for group in &watchers.recursive {
+                add_match(*group, Relation::Watched);
+            }
             if changes_children {
-                watchers.children.iter().for_each(|group| add_match(*group, Relation::Watched));
+                for group in &watchers.children {
+                    add_match(*group, Relation::Watched);
+                }
             }
         }
         let mut is_parent = true;
@@ -303,11 +309,16 @@ impl Registry {
             }
             if let Some(watchers) = by_path.get(at) {
                 if is_parent && changes_children {
-                    watchers.children.iter().for_each(|group| add_match(*group, Relation::Child));
+                    for group in &watchers.children {
+                        add_match(*group, Relation::Child);
+                    }
                 }
-                watchers.recursive.iter().for_each(|group| add_match(*group, Relation::Watched));
+                for group in &watchers.recursive {
+                    add_match(*group, Relation::Watched);
+                }
             }
-            (ancestor, is_parent) = (path::parent(at), false);
+            ancestor = path::parent(at);
+            is_parent = false;
         }
     }
 

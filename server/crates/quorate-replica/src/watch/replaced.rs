@@ -92,7 +92,8 @@ impl Watches {
         }
         self.zookeeper.on_replaced("/", tree, zxid, out);
         let seed = self.config.hash_seed;
-        (self.live, self.fanout) = (LiveWatches::new(seed), EventFanout::new(seed));
+        self.live = LiveWatches::new(seed);
+        self.fanout = EventFanout::new(seed);
         self.streams.clear();
         self.closed.clear();
         self.runnable.clear();

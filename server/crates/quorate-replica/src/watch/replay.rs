@@ -63,7 +63,7 @@ impl Question {
             Question::Changes { .. } => 0,
         };
         let is_outside = caller.tenant.is_none() && !acl::is_super(caller);
-        Scope::new(self.top(), depth_max, tenants.filter(|_| is_outside))
+        Scope::new(self.top(), depth_max, if is_outside { tenants } else { None })
     }
 
     /// Whether a replay from this state answers the whole question.

@@ -40,7 +40,8 @@ impl Watches {
         let lengths =
             connections().map(|(_, _, paths)| paths.len()).chain(streams().map(|streams| streams.watches.len()));
         let stride = lengths.sum::<usize>().div_ceil(SAMPLED_MAX).max(1);
-        let (mut sample, mut passed) = (Vec::new(), 0_usize);
+        let mut sample = Vec::new();
+        let mut passed = 0_usize;
         // Returns how many of the next `length` watches to skip, and how many to take: one for each `stride`.
         let mut choose = |length: usize| {
             let before = passed;
@@ -62,7 +63,8 @@ impl Watches {
             for progress in streams.watches.values().skip(skipped).take(taken) {
                 let WatchProgress::Live(member) = progress else { continue };
                 let key = self.live.key(member.group);
-                let (caller, path) = (Arc::clone(&key.caller), Arc::clone(&key.path));
+                let caller = Arc::clone(&key.caller);
+                let path = Arc::clone(&key.path);
                 sample.push(SampledWatch { outbox: key.outbox, caller, path, weight: stride });
             }
         }

@@ -133,7 +133,8 @@ impl Watches {
         start: Resume,
         out: &mut Effects,
     ) -> Result<WatchProgress, Rejection> {
-        let (applied, sent_zxid) = (tree.applied(), last_complete_zxid(start));
+        let applied = tree.applied();
+        let sent_zxid = last_complete_zxid(start);
         if start.zxid > applied {
             let detail = format!(
                 "the watch begins after {}, but this server has only applied {applied}; try again, or another server",
@@ -155,7 +156,8 @@ impl Watches {
             return Ok(WatchProgress::Live(self.live.add(key, &[watch])));
         }
         let oldest = self.history.start_for(&key.path, &key.caller, tree);
-        let Some(cursor) = self.history.cursor_after(start).filter(|_| start.zxid >= oldest) else {
+        let cursor = if start.zxid >= oldest { self.history.cursor_after(start) } else { None };
+        let Some(cursor) = cursor else {
             let reach = crate::history::PastState { zxid: oldest, time_ms: self.history.time_at(oldest) };
             let detail = format!(
                 "the watch begins after {}, but the history only after {reach}; start again from the current state",
@@ -270,7 +272,8 @@ impl Watches {
 
     /// Returns the streams of an outbox. Creates empty ones for a new outbox.
     pub(super) fn streams_of(&mut self, outbox: OutboxId) -> &mut Streams {
-        let (free_bytes, hash_seed) = (self.config.slice_bytes, self.config.hash_seed);
+        let free_bytes = self.config.slice_bytes;
+        let hash_seed = self.config.hash_seed;
         self.streams.entry(outbox).or_insert_with(|| Streams::new(free_bytes, hash_seed))
     }
 

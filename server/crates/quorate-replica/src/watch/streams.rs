@@ -153,9 +153,9 @@ impl Streams {
     /// Removes the watches of groups. Returns their ids, in the order of the groups.
     pub(super) fn remove_all(&mut self, groups: &[Group]) -> Vec<WatchId> {
         let watches: Vec<WatchId> = groups.iter().flat_map(|group| group.watches.iter().copied()).collect();
-        watches.iter().for_each(|watch| {
+        for watch in &watches {
             self.watches.remove(watch);
-        });
+        }
         watches
     }
 }

@@ -29,7 +29,9 @@ impl TenantCounts {
     }
 
     pub(super) fn add(&mut self, tenant: Option<&TenantName>, count: usize) {
-        if let Some(tenant) = tenant.filter(|_| count > 0) {
+        if let Some(tenant) = tenant
+            && count > 0
+        {
             *self.0.entry(tenant.clone()).or_default() += count;
         }
     }

@@ -198,7 +198,8 @@ mod tests {
 
     #[test]
     fn each_tenant_gets_half_of_the_views_that_are_left() {
-        let (mut shares, mut open) = (with_tenants(8), 0);
+        let mut shares = with_tenants(8);
+        let mut open = 0;
         let mut open_all = |tenant: Option<&str>| {
             let tenant = tenant.map(|name| TenantName::new(name).unwrap());
             let before = open;

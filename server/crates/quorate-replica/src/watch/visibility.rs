@@ -36,7 +36,8 @@ impl<'a> Visibility<'a> {
     }
 
     fn has_owner(&mut self) -> bool {
-        let (tenants, path) = (self.tenants, self.path);
+        let tenants = self.tenants;
+        let path = self.path;
         *self.has_owner.get_or_insert_with(|| tenants.owner_of(path).is_some())
     }
 }

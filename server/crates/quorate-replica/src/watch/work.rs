@@ -46,7 +46,8 @@ impl Watches {
         self.abort_pinning_jobs(tree, out);
         self.abort_largest_rollbacks(out);
         self.wake_waiting(tree.tenants());
-        let (mut shares, first) = (self.view_shares(tree.tenants(), self.turns.iter()), out.outbox.len());
+        let mut shares = self.view_shares(tree.tenants(), self.turns.iter());
+        let first = out.outbox.len();
         let mut slice = Slice {
             items: self.config.slice_items,
             bytes: self.config.slice_bytes,
@@ -64,7 +65,8 @@ impl Watches {
                 if available_bytes < STEP_BYTES { 0 } else { available_bytes.min(streams.free_outbox_bytes) };
             slice = Slice { outbox_bytes, available_bytes, ..slice };
             let result = self.run_outbox(outbox, tree, &mut shares, &mut slice, out);
-            let (streams, emitted_bytes) = (self.streams_of(outbox), outbox_bytes - slice.outbox_bytes);
+            let streams = self.streams_of(outbox);
+            let emitted_bytes = outbox_bytes - slice.outbox_bytes;
             streams.free_outbox_bytes -= emitted_bytes;
             reservations.take(outbox, Demand::Streams, emitted_bytes);
             if let RunResult::Needs(bytes) = result
@@ -96,7 +98,9 @@ impl Watches {
 
     /// Closes the views of abandoned traversals.
     pub(super) fn close_abandoned_views(&mut self, tree: &mut Tree) {
-        self.abandoned.drain(..).for_each(|traversal| traversal.close(tree));
+        for traversal in self.abandoned.drain(..) {
+            traversal.close(tree);
+        }
     }
 
     fn run_outbox(
@@ -188,14 +192,16 @@ impl Watches {
                 && key.has_other_top(tree)
             {
                 if key.is_denied(tree) {
-                    let (key, watches) = (key.clone(), [*watch].into());
+                    let key = key.clone();
+                    let watches = [*watch].into();
                     self.end_for_access(&key, watches, tree, out);
                     return RunResult::Continue;
                 }
                 key.access = Some(key.find_access(tree));
             }
             if overtaking.is_some() {
-                let (emitted, mut rest) = (out.outbox.len(), SMALL_JOB);
+                let emitted = out.outbox.len();
+                let mut rest = SMALL_JOB;
                 job.begin(tree, self.history.end_cursor());
                 if job.read(outbox, tree, &self.history, &mut rest, out) {
                     slice.charge(0, SMALL_JOB.outbox_bytes - rest.outbox_bytes);
@@ -224,7 +230,8 @@ impl Watches {
         } else {
             job.skip_other_changes(&self.history, tree);
         }
-        let (emitted, outbox_bytes) = (out.outbox.len(), slice.outbox_bytes);
+        let emitted = out.outbox.len();
+        let outbox_bytes = slice.outbox_bytes;
         let factor = if shares.has_tenants() { SHARED_JOB_FACTOR } else { 1 };
         let mut part = Slice { bytes: slice.bytes.div_ceil(factor), ..*slice };
         let is_complete = job.read(outbox, tree, &self.history, &mut part, out);
@@ -271,7 +278,8 @@ impl Watches {
     /// Aborts the first job of an outbox.
     pub(super) fn abort_job(&mut self, outbox: OutboxId, error: Error, out: &mut Effects) {
         let Some((id, job)) = self.streams_of(outbox).jobs.first_key_value() else { return };
-        let (id, zxid) = (*id, job.zxid().unwrap_or_default());
+        let id = *id;
+        let zxid = job.zxid().unwrap_or_default();
         let delivery = match &job.kind {
             JobKind::Tree(stream) => Delivery::Reply { tag: stream.tag, zxid, response: Err(error) },
             JobKind::Initial(initial) => {

@@ -64,7 +64,9 @@ impl ZooKeeperWatches {
     /// Emits the events of one txn, in the order of its changes, and removes triggered one-shot watches.
     pub(super) fn on_applied(&mut self, tenants: &Tenants, changes: &[Change], out: &mut Effects) {
         if self.tables.count() > 0 {
-            changes.iter().for_each(|change| self.trigger(tenants, change, out));
+            for change in changes {
+                self.trigger(tenants, change, out);
+            }
         }
     }
 
@@ -171,12 +173,17 @@ impl ZooKeeperWatches {
                 self.admit(allowance, outbox, caller, all.filter(is_visible))?;
                 let [data, exists, children, persistent, recursive] =
                     [data, exists, children, persistent, recursive].map(|paths| paths.iter().filter(is_visible));
-                let (since, checks_acls) = (*since, *checks_acls);
+                let since = *since;
+                let checks_acls = *checks_acls;
                 self.restore(tree, outbox, since, checks_acls, Table::Data, data, missed_data, out);
                 self.restore(tree, outbox, since, checks_acls, Table::Data, exists, missed_creation, out);
                 self.restore(tree, outbox, since, checks_acls, Table::Child, children, missed_children, out);
-                persistent.for_each(|path| self.add_persistent(outbox, path, PERSISTENT));
-                recursive.for_each(|path| self.add_persistent(outbox, path, PERSISTENT_RECURSIVE));
+                for path in persistent {
+                    self.add_persistent(outbox, path, PERSISTENT);
+                }
+                for path in recursive {
+                    self.add_persistent(outbox, path, PERSISTENT_RECURSIVE);
+                }
             }
             WatchOp::UpdateCaller => {
                 if let Some(known) = self.callers.get_mut(&outbox) {

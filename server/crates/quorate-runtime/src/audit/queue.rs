@@ -114,7 +114,9 @@ impl Queue {
         state.in_progress = 0;
         let waiting = std::mem::take(&mut state.waiting);
         drop(state);
-        waiting.into_iter().for_each(Waker::wake);
+        for waker in waiting {
+            waker.wake();
+        }
         self.written.notify_waiters();
     }
 
@@ -141,7 +143,9 @@ impl Queue {
         let woken = if is_long { std::mem::take(&mut state.waiting) } else { Vec::new() };
         state.waiting.push(cx.waker().clone());
         drop(state);
-        woken.into_iter().for_each(Waker::wake);
+        for waker in woken {
+            waker.wake();
+        }
         Poll::Pending
     }
 
@@ -226,6 +230,8 @@ impl State {
             denials.recorded = now;
             true
         });
-        due.into_iter().for_each(|event| self.push(event, false));
+        for event in due {
+            self.push(event, false);
+        }
     }
 }

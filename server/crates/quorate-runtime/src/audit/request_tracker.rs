@@ -200,7 +200,7 @@ impl PendingRequest {
                 Err(error) => (path, error.code().reason()),
             };
             log.queue.push(
-                Event { acl: acl.filter(|_| !is_refused), ..self.event(action, path, result, zxid) },
+                Event { acl: if is_refused { None } else { acl }, ..self.event(action, path, result, zxid) },
                 must_be_kept,
             );
         }

@@ -71,7 +71,8 @@ async fn call_has_a_deadline_while_it_waits_for_capacity() {
 #[test]
 fn repeated_denials_share_a_line() {
     // In the future, so that no denial is due earlier in a slow test.
-    let (queue, now) = (Queue::new(Counter::default()), Instant::now() + 100 * TIMEOUT);
+    let queue = Queue::new(Counter::default());
+    let now = Instant::now() + 100 * TIMEOUT;
     for name in ["alice", "alice", "bob", "alice", "alice"] {
         queue.push_denial(denial(name), now);
     }
@@ -82,7 +83,8 @@ fn repeated_denials_share_a_line() {
 
 #[test]
 fn closed_queue_returns_remaining_denials() {
-    let (queue, now) = (Queue::new(Counter::default()), Instant::now());
+    let queue = Queue::new(Counter::default());
+    let now = Instant::now();
     (0..3).for_each(|_| queue.push_denial(denial("alice"), now));
     queue.close();
     assert_eq!(take(&queue), [("get", 0), ("get", 1)]);
@@ -109,7 +111,8 @@ async fn last_gap_is_written_before_the_end() {
 fn finish_of_restore_into_a_tenant_has_one_line() {
     let queue = Arc::new(Queue::new(Counter::default()));
     let mut requests = RequestTracker::new(AuditLog { queue: Arc::clone(&queue), covers_writes: false });
-    let (outbox, zxid) = (OutboxId(1), Zxid(5));
+    let outbox = OutboxId(1);
+    let zxid = Zxid(5);
     for (tag, reply) in (1..).map(Tag).zip([Reply::Checked, Reply::Checked, Reply::RestoreStep { zxid }]) {
         let finish = Update::Restore(Restore::Finish { id: zxid, digest: 0 });
         requests.on_request(outbox, tag, &Request::new(finish, user("alice")));
@@ -147,7 +150,8 @@ fn file_is_created_again_and_counts_lost_lines() {
 #[test]
 fn gap_counts_the_denials_that_a_lost_line_stands_for() {
     let dir = tempfile::tempdir().unwrap();
-    let (path, lost) = (dir.path().join("sub/audit.log"), Counter::default());
+    let path = dir.path().join("sub/audit.log");
+    let lost = Counter::default();
     let mut file = AuditFile::new(&path, lost.clone());
     file.write(&[Event { omitted: 4, ..denial("alice") }], ServerId(3));
     fs::create_dir(dir.path().join("sub")).unwrap();

@@ -55,7 +55,11 @@ impl Writer {
     fn write(&mut self, events: &[Event]) {
         match &mut self.file {
             Some(file) => file.write(events, self.server),
-            None => events.iter().for_each(|event| event.line(self.server).log()),
+            None => {
+                for event in events {
+                    event.line(self.server).log();
+                }
+            }
         }
     }
 }
@@ -69,7 +73,9 @@ impl AuditFile {
     pub(super) fn write(&mut self, events: &[Event], server: ServerId) {
         let gap = (self.missing > 0).then(|| Event::gap(self.missing));
         let mut text = Vec::new();
-        gap.iter().chain(events).for_each(|event| event.line(server).append_to(&mut text));
+        for event in gap.iter().chain(events) {
+            event.line(server).append_to(&mut text);
+        }
         match self.append(&text) {
             Ok(()) => {
                 self.missing = 0;

@@ -61,7 +61,8 @@ impl Fixture {
 
     /// Returns the connection, and the wakes of the driver.
     fn bind(&self, flow: &Flow) -> (Connection, Arc<Wakes>) {
-        let (connection, driver) = (Connection::new(None, &CancellationToken::new()), Arc::<Wakes>::default());
+        let connection = Connection::new(None, &CancellationToken::new());
+        let driver = Arc::<Wakes>::default();
         self.delivery_queue.bind(flow, Some(connection.clone()), Arc::clone(&driver).into());
         (connection, driver)
     }
@@ -101,7 +102,8 @@ fn reader_is_woken_once_for_several_deliveries() {
 
 #[tokio::test(start_paused = true)]
 async fn client_that_does_not_read_is_disconnected_only_in_a_shortage() {
-    let (fixture, flow) = (Fixture::new(), Flow::default());
+    let fixture = Fixture::new();
+    let flow = Flow::default();
     let (connection, driver) = fixture.bind(&flow);
     tokio::spawn(flow.clone().run(ApiThreads::start(0).unwrap()));
     fixture.push(4, 1_024);
@@ -120,7 +122,9 @@ async fn client_that_does_not_read_is_disconnected_only_in_a_shortage() {
 #[tokio::test(start_paused = true)]
 async fn client_is_not_blamed_for_replies_that_wait_for_its_thread() {
     for count in [4, 400] {
-        let (fixture, flow, threads) = (Fixture::new(), Flow::default(), ApiThreads::start(1).unwrap());
+        let fixture = Fixture::new();
+        let flow = Flow::default();
+        let threads = ApiThreads::start(1).unwrap();
         let (connection, _) = fixture.bind(&flow);
         let work_ends = Arc::new(Barrier::new(2));
         threads.spawn_on_each(|| {
@@ -144,7 +148,8 @@ async fn client_is_not_blamed_for_replies_that_wait_for_its_thread() {
 
 #[tokio::test(start_paused = true)]
 async fn stream_of_the_own_gateway_ends_only_if_events_pile_up_in_a_shortage() {
-    let (Fixture { delivery_queue: queue, .. }, flow) = (Fixture::new(), Flow::default());
+    let Fixture { delivery_queue: queue, .. } = Fixture::new();
+    let flow = Flow::default();
     queue.bind(&flow, None, Waker::noop().clone());
     tokio::spawn(flow.clone().run(ApiThreads::start(0).unwrap()));
     let other = flow.open(None, drop);
@@ -179,7 +184,9 @@ fn reservation_waits_until_its_client_has_read() {
 
 #[tokio::test(start_paused = true)]
 async fn full_pool_delays_only_large_reservations_until_the_stalled_holder_is_evicted() {
-    let (stalled, healthy, flow) = (Fixture::new(), Fixture::new(), Flow::with_size(100_000, DEAD_AFTER));
+    let stalled = Fixture::new();
+    let healthy = Fixture::new();
+    let flow = Flow::with_size(100_000, DEAD_AFTER);
     let [(closed, _), (open, _)] = [stalled.bind(&flow), healthy.bind(&flow)];
     stalled.push(100, 1_000);
     assert_eq!(flow.spare_bytes(), 0);

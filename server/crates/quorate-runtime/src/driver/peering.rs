@@ -41,7 +41,9 @@ impl Peering {
         let outputs = &mut effects.peers;
         let Some(peers) = &self.peers else { return outputs.clear() };
         if let Some(relocation) = &self.relocation {
-            effects.addresses.drain(..).for_each(|check| peers.check_address(check, relocation.clone()));
+            for check in effects.addresses.drain(..) {
+                peers.check_address(check, relocation.clone());
+            }
         }
         peers.carry_out(outputs);
     }
@@ -132,7 +134,9 @@ mod tests {
 
     #[tokio::test]
     async fn ignored_snapshot_releases_its_permit() {
-        let (dir, cluster, server) = (tempfile::tempdir().unwrap(), ClusterId(1), ServerId(1));
+        let dir = tempfile::tempdir().unwrap();
+        let cluster = ClusterId(1);
+        let server = ServerId(1);
         let disk = RealDisk::open(dir.path()).unwrap();
         Storage::initialize(disk.clone(), cluster, server, Completeness::Complete, Salt(1)).unwrap();
         let config = |server, cluster| Config::new(server, cluster, 1);

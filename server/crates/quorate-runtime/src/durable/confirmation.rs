@@ -68,7 +68,8 @@ impl ConfirmationTimer {
     ) -> NextConfirmation<D> {
         let last_batch = Some((log.generation(), log.durable_batch()));
         if self.last_batch != last_batch {
-            (self.last_batch, self.due_at) = (last_batch, Some(now + CONFIRM_AFTER));
+            self.last_batch = last_batch;
+            self.due_at = Some(now + CONFIRM_AFTER);
         }
         if std::mem::take(&mut self.is_requested) {
             self.due_at = Some(now);

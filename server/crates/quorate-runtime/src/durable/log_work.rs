@@ -296,7 +296,9 @@ impl<D: Disk> LogWork<D> {
                 self.pending_purge = None;
             }
             DiskOp::Read { token, after, bytes_max } => {
-                let (token, after, bytes_max) = (*token, *after, *bytes_max);
+                let token = *token;
+                let after = *after;
+                let bytes_max = *bytes_max;
                 inputs.push(match self.read(after, bytes_max) {
                     Err(error) if error.damaged_file().is_some() => {
                         DiskInput::LogDamaged { token, is_new: report_log_damage(&self.segments, &error) }
@@ -348,14 +350,16 @@ impl<D: Disk> LogWork<D> {
     /// Executes the first `count` waiting operations, which are appends. Returns the last token.
     fn append_records(&mut self, count: usize, hints: &LogHints) -> Result<u64, LogError> {
         self.frames.clear();
-        let (mut last, mut bytes) = (0, 0);
+        let mut last = 0;
+        let mut bytes = 0;
         for op in self.waiting.range(..count) {
             let DiskOp::Append { token, frame } = op else { break };
             // Some of the records may have been written before the disk was full.
             if frame.zxid() > self.log.last().zxid {
                 self.frames.push(frame.clone());
             }
-            (last, bytes) = (*token, bytes + frame.bytes().len() as u64);
+            last = *token;
+            bytes += frame.bytes().len() as u64;
         }
         self.log.append(&self.frames, hints)?;
         self.frames.clear();

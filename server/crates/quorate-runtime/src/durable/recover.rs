@@ -123,7 +123,9 @@ pub fn recover<D: Disk>(
     let at_snapshot = base.position.zxid;
     // Records before the snapshot are read, too: they rebuild the history from which watches resume.
     let mut after = log.start_before(at_snapshot, config.history_bytes as u64).zxid;
-    let (log_start, commit, copied_from) = (log.start().zxid, found.commit, found.meta.copied_from);
+    let log_start = log.start().zxid;
+    let commit = found.commit;
+    let copied_from = found.meta.copied_from;
     let state = RecoveredState { promise, voting_status, may_bootstrap, base, commit, log_start, copied_from };
     let mut recovery = Recovery::new(config, state, tree);
     // The zxid is zero if no digest is known.
@@ -159,7 +161,8 @@ pub fn recover<D: Disk>(
 }
 
 fn load<D: Disk>(snapshots: &Snapshots<D>, zxid: Zxid, hash_seed: u64) -> Result<Tree, RecoverError> {
-    let (mut reader, mut decoder) = (snapshots.read(zxid)?, SnapshotDecoder::new(hash_seed));
+    let mut reader = snapshots.read(zxid)?;
+    let mut decoder = SnapshotDecoder::new(hash_seed);
     let invalid = |error: quorate_tree::SnapshotError| match error.is_of_later_release() {
         true => RecoverError::LaterSnapshot { zxid, error },
         false => RecoverError::State { zxid, reason: error.to_string() },

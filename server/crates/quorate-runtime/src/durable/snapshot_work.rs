@@ -96,7 +96,8 @@ impl<D: Disk> SnapshotWork<D> {
     /// Loads the next part of the snapshot from the leader.
     fn load(&mut self) -> Result<DiskInput, SnapshotError> {
         let info = self.received.as_ref().expect("the replica loads only a snapshot that was received");
-        let (generation, zxid) = (info.generation, info.position.zxid);
+        let generation = info.generation;
+        let zxid = info.position.zxid;
         let invalid = |reason: String| {
             let file = layout::snapshot(generation, zxid);
             SnapshotError::Corrupt(Corruption { file, offset: 0, batch: None, after: zxid, reason })
@@ -147,7 +148,9 @@ impl<D: Disk> SnapshotWork<D> {
     ) -> Result<Option<DiskInput>, SnapshotError> {
         match op {
             SnapshotOp::Begin { base, is_urgent } => {
-                (self.writer, self.is_urgent, self.is_hurried) = (None, is_urgent, false);
+                self.writer = None;
+                self.is_urgent = is_urgent;
+                self.is_hurried = false;
                 self.writer = Some(Writer::Snapshot(self.snapshots.begin(&self.header(base))?));
                 Ok(None)
             }
@@ -183,7 +186,8 @@ impl<D: Disk> SnapshotWork<D> {
                     None => return Ok(None),
                 };
                 let Some(info) = writer.finish(&footer, is_wanted)? else { return Ok(None) };
-                let (position, file_bytes) = (info.position, info.file_bytes);
+                let position = info.position;
+                let file_bytes = info.file_bytes;
                 self.snapshots.add(info);
                 // If old snapshots cannot be removed, the next snapshot tries again.
                 let mut oldest_kept = self.purge();

@@ -142,6 +142,8 @@ struct DriverWaker {
 
 impl Wake for DriverWaker {
     fn wake(self: Arc<Self>) {
-        self.shared.upgrade().inspect(|shared| shared.with_arrivals(|arrivals| arrivals.woken.push(self.outbox)));
+        if let Some(shared) = self.shared.upgrade() {
+            shared.with_arrivals(|arrivals| arrivals.woken.push(self.outbox));
+        }
     }
 }

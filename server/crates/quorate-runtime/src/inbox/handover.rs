@@ -92,7 +92,9 @@ impl Handover {
     pub(super) fn run_courier(&self, cx: &Context<'_>, buffer: &mut Vec<Waker>) -> bool {
         self.courier.register(cx.waker());
         std::mem::swap(&mut *self.woken.lock(), buffer);
-        buffer.drain(..).for_each(Waker::wake);
+        for waker in buffer.drain(..) {
+            waker.wake();
+        }
         self.wake_crowd();
         std::mem::take(&mut self.items.lock().are_new)
     }

@@ -176,7 +176,8 @@ impl TenantQueues {
             is_changed |= items.len() < count;
         }
         if is_changed {
-            let (common, tenants) = (&self.common, &mut self.tenants);
+            let common = &self.common;
+            let tenants = &mut self.tenants;
             tenants.retain(|_, queue| !queue.is_empty());
             self.order.retain(|tenant| match tenant {
                 None => !common.is_empty(),
@@ -310,7 +311,8 @@ mod tests {
 
     #[test]
     fn flood_of_one_tenant_leaves_visits_for_the_others() {
-        let (mut queues, [a, b]) = (TenantQueues::default(), ["a", "b"].map(tenant));
+        let mut queues = TenantQueues::default();
+        let [a, b] = ["a", "b"].map(tenant);
         add_calls(&mut queues, Some(&a), 8_000, 10);
         add_calls(&mut queues, None, 8_000, 10);
         add_calls(&mut queues, Some(&b), 10, 10);
@@ -323,7 +325,8 @@ mod tests {
 
     #[test]
     fn large_requests_use_up_the_credit_sooner() {
-        let (mut queues, [a, b]) = (TenantQueues::default(), ["a", "b"].map(tenant));
+        let mut queues = TenantQueues::default();
+        let [a, b] = ["a", "b"].map(tenant);
         add_calls(&mut queues, Some(&a), 1_000, 9 * OPERATION_BYTES);
         add_calls(&mut queues, Some(&b), 1_000, 10);
         let processed = process(&mut queues, 1_100);
@@ -333,7 +336,8 @@ mod tests {
 
     #[test]
     fn visit_begins_only_with_credit() {
-        let (mut queues, [a, b]) = (TenantQueues::default(), ["a", "b"].map(tenant));
+        let mut queues = TenantQueues::default();
+        let [a, b] = ["a", "b"].map(tenant);
         // Each request uses up the credit of three visits.
         add_calls(&mut queues, Some(&a), 10, 3 * CREDIT as usize * OPERATION_BYTES);
         add_calls(&mut queues, Some(&b), 100, 10);
@@ -362,7 +366,8 @@ mod tests {
 
     #[test]
     fn queues_that_had_to_wait_keep_their_places() {
-        let (mut queues, [a, b]) = (TenantQueues::default(), ["a", "b"].map(tenant));
+        let mut queues = TenantQueues::default();
+        let [a, b] = ["a", "b"].map(tenant);
         [None, Some(&a), Some(&b)].into_iter().for_each(|tenant| add_calls(&mut queues, tenant, 1, 10));
         let skipped = vec![queues.begin().unwrap(), queues.begin().unwrap()];
         let queue = queues.begin().unwrap();
@@ -373,7 +378,8 @@ mod tests {
 
     #[test]
     fn reads_pass_writes_that_have_to_wait() {
-        let (mut queues, a) = (TenantQueues::default(), tenant("a"));
+        let mut queues = TenantQueues::default();
+        let a = tenant("a");
         let caller = Arc::new(Caller { tenant: Some(a.clone()), ..Caller::anonymous() });
         let [write, read] =
             [Op::from(Update::CloseSession), LocalOp::Sync.into()].map(|op| Request::new(op, Arc::clone(&caller)));
@@ -403,7 +409,8 @@ mod tests {
 
     #[test]
     fn calls_expire_before_they_are_begun() {
-        let (mut queues, a) = (TenantQueues::default(), tenant("a"));
+        let mut queues = TenantQueues::default();
+        let a = tenant("a");
         assert_eq!(queues.oldest_ms(), None);
         add_calls(&mut queues, None, 2, 10);
         add_calls(&mut queues, Some(&a), 1, 10);
@@ -416,7 +423,8 @@ mod tests {
 
     #[test]
     fn requests_of_clients_that_have_gone_are_dropped_after_some_time() {
-        let (mut queues, a) = (TenantQueues::default(), tenant("a"));
+        let mut queues = TenantQueues::default();
+        let a = tenant("a");
         let caller = Arc::new(Caller { tenant: Some(a), ..Caller::anonymous() });
         for tag in 0..3 {
             let request = Request { deadline_ms: u64::MAX, ..Request::new(LocalOp::Sync, Arc::clone(&caller)) };
@@ -438,7 +446,8 @@ mod tests {
 
     #[test]
     fn server_is_shared_for_some_time_after_several_tenants_have_used_it() {
-        let (mut queues, a) = (TenantQueues::default(), tenant("a"));
+        let mut queues = TenantQueues::default();
+        let a = tenant("a");
         add_calls(&mut queues, None, 2, 10);
         assert!(!queues.are_shared(7));
         add_calls(&mut queues, Some(&a), 1, 10);

@@ -29,7 +29,10 @@ impl TokenBucket {
 
     /// Returns the time until a request that can be refused gets a token; zero if it gets one now, or if it needs none.
     pub(super) fn delay(&mut self, count: u64, rate: Option<u64>, now: Instant) -> Duration {
-        let Some(rate) = rate.filter(|_| count > 0) else { return Duration::ZERO };
+        let Some(rate) = rate else { return Duration::ZERO };
+        if count == 0 {
+            return Duration::ZERO;
+        }
         let delay = self.all.delay(rate, now);
         if rate < 2 { delay } else { delay.min(self.reserved.delay(rate / 2, now)) }
     }
@@ -37,7 +40,10 @@ impl TokenBucket {
     /// Takes tokens for a request that can be refused and that has no delay. The request may take more tokens than
     /// there are.
     pub(super) fn take(&mut self, count: u64, rate: Option<u64>, now: Instant) {
-        let Some(rate) = rate.filter(|_| count > 0) else { return };
+        let Some(rate) = rate else { return };
+        if count == 0 {
+            return;
+        }
         if self.reserved.delay(rate / 2, now).is_zero() {
             self.reserved.take(count, rate / 2, now);
         }
@@ -51,7 +57,10 @@ impl TokenBucket {
 
     /// Takes tokens for requests that wait. Returns their place in the queue; 0 if they need no tokens.
     pub(super) fn take_place(&mut self, count: u64, rate: Option<u64>, now: Instant) -> u64 {
-        rate.filter(|_| count > 0).map_or(0, |rate| self.all.take(count, rate, now))
+        match rate {
+            Some(rate) if count > 0 => self.all.take(count, rate, now),
+            _ => 0,
+        }
     }
 
     /// Returns the tokens that were taken for a place. Only the places behind it move forward.
@@ -140,7 +149,8 @@ impl Tokens {
         let elapsed = now.saturating_duration_since(self.updated);
         let count = elapsed.as_micros() * u128::from(rate) / MICROS_PER_SECOND;
         if count >= u128::from(missing) {
-            (self.refilled, self.updated) = (self.taken, now);
+            self.refilled = self.taken;
+            self.updated = now;
             self.returned.clear();
         } else if count > 0 {
             self.refilled += count as u64;
@@ -185,7 +195,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn large_request_delays_the_next_one() {
-        let (mut bucket, now) = (TokenBucket::new(), Instant::now());
+        let mut bucket = TokenBucket::new();
+        let now = Instant::now();
         bucket.take(1_000, RATE, now);
         assert_eq!(bucket.delay(1, RATE, now), Duration::from_millis(9_010));
         // A changed rate applies at once.
@@ -195,7 +206,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn left_place_moves_only_later_places_forward() {
-        let (mut bucket, now) = (TokenBucket::new(), Instant::now());
+        let mut bucket = TokenBucket::new();
+        let now = Instant::now();
         let [_, second, third, fourth] = [250, 300, 100, 100].map(|count| bucket.take_place(count, RATE, now));
         let delays_ms =
             |bucket: &mut TokenBucket| [second, fourth].map(|place| bucket.delay_at(place, RATE, now).as_millis());
@@ -221,7 +233,8 @@ mod tests {
     /// Returns the number of admitted requests, and of those that were sent after they had waited, within ten seconds.
     async fn serve(waiting: usize) -> (u64, u64) {
         let mut bucket = TokenBucket::new();
-        let (mut admitted, mut sent) = (0, 0);
+        let mut admitted = 0;
+        let mut sent = 0;
         let mut places: Vec<u64> = (0..waiting).map(|_| bucket.take_place(1, RATE, Instant::now())).collect();
         for _ in 0..10_000 {
             let now = Instant::now();

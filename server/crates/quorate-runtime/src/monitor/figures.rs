@@ -76,8 +76,10 @@ pub(super) fn record(handles: &Handles) {
 
 /// Returns the present figures, and the samples of the last `history_ms`.
 pub(super) fn of(handles: &Handles, history_ms: u64) -> v1::ServerFigures {
-    let (Figures { status, past }, metrics) = (&handles.monitor.figures, &handles.metrics);
-    let (status, uptime_ms) = (status.lock().clone(), handles.clock.uptime_ms());
+    let Figures { status, past } = &handles.monitor.figures;
+    let metrics = &handles.metrics;
+    let status = status.lock().clone();
+    let uptime_ms = handles.clock.uptime_ms();
     let [older, last] = past.lock().readings;
     let since = if uptime_ms >= last.uptime_ms + RATE_MS_MIN { last } else { older };
     let (capacity_bytes, available_bytes) = metrics.volume.get();
@@ -166,7 +168,8 @@ fn recoveries(me: ServerId, status: &Status) -> Vec<v1::Recovery> {
 /// Reads the counters, and returns them with a sample of the time `since` an earlier reading.
 fn measure(handles: &Handles, status: &Status, since: &Reading) -> (Reading, v1::ServerSample) {
     let (cpu_seconds, process_memory_bytes) = process::cpu_and_memory().unzip();
-    let (uptime_ms, totals) = (handles.clock.uptime_ms(), handles.metrics.totals());
+    let uptime_ms = handles.clock.uptime_ms();
+    let totals = handles.metrics.totals();
     let per_second = |amount: f64| (amount * 1e3 / uptime_ms.saturating_sub(since.uptime_ms).max(1) as f64) as f32;
     let added = |count: fn(&Totals) -> u64| count(&totals).saturating_sub(count(&since.totals)) as f64;
     let commits = added(|totals| totals.commits);

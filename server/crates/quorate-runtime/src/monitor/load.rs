@@ -51,7 +51,9 @@ pub(super) async fn of(handles: &Handles, tenant: Option<TenantName>) -> Option<
         });
         let mut watched = rank_paths(watches.collect());
         let mut total = None;
-        paths.iter().chain(&watched).for_each(|path| add(&mut total, path.load));
+        for path in paths.iter().chain(&watched) {
+            add(&mut total, path.load);
+        }
         let mut clients = rank_clients(paths.iter().chain(&watched).flat_map(|path| path.clients.clone()).collect());
         clients.truncate(super::LIMIT_MAX);
         ranking::truncate(&mut paths, PATHS_MAX);
@@ -69,7 +71,8 @@ fn watches(
 ) -> (Vec<(Sender, Arc<str>, usize)>, bool) {
     let (watches, is_sample) = replica.sample_watches(tenant);
     let watches = watches.into_iter().filter_map(|watch| {
-        let (origin, session) = (scheduler.origin_of(watch.outbox)?, replica.session_of(watch.outbox));
+        let origin = scheduler.origin_of(watch.outbox)?;
+        let session = replica.session_of(watch.outbox);
         Some((Sender { origin, forwarded_for: None, caller: watch.caller, session }, watch.path, watch.weight))
     });
     (watches.collect(), is_sample)
@@ -123,7 +126,8 @@ pub(super) async fn combine(
         places.iter().map(|place| (place.path.clone(), Place::default())).collect();
     let paths: Vec<String> = shown.keys().cloned().collect();
     for paths in paths.chunks(CHECKED_MAX) {
-        let (paths, caller) = (paths.to_vec(), Arc::clone(caller));
+        let paths = paths.to_vec();
+        let caller = Arc::clone(caller);
         let check = move |replica: &Replica, _: &Scheduler| {
             paths
                 .into_iter()

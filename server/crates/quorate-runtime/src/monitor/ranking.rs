@@ -32,7 +32,8 @@ pub(super) fn below(path: &str, depth: usize) -> Place {
 }
 
 pub(super) fn add(sum: &mut Option<Load>, more: Option<Load>) {
-    let (sum, more) = (sum.get_or_insert_default(), more.unwrap_or_default());
+    let sum = sum.get_or_insert_default();
+    let more = more.unwrap_or_default();
     sum.reads_per_second += more.reads_per_second;
     sum.writes_per_second += more.writes_per_second;
     sum.watches += more.watches;
@@ -58,7 +59,9 @@ pub(super) fn rank_paths(mut paths: Vec<PathLoad>) -> Vec<PathLoad> {
         let named = path.clients.len();
         path.clients = rank_clients(std::mem::take(&mut path.clients));
         path.client_count = path.client_count.saturating_sub((named - path.clients.len()) as u32);
-        path.clients.iter_mut().for_each(|client| client.place.clone_from(&path.place));
+        for client in &mut path.clients {
+            client.place.clone_from(&path.place);
+        }
     }
     paths.sort_by(|one, other| largest_first(one.load, other.load));
     paths
@@ -84,7 +87,9 @@ pub(super) fn rank_clients(mut clients: Vec<ClientLoad>) -> Vec<ClientLoad> {
 
 pub(super) fn truncate(paths: &mut Vec<PathLoad>, max: usize) {
     paths.truncate(max);
-    paths.iter_mut().for_each(|path| path.clients.truncate(CLIENTS_PER_PATH_MAX));
+    for path in paths.iter_mut() {
+        path.clients.truncate(CLIENTS_PER_PATH_MAX);
+    }
 }
 
 /// Moves the load of subtrees to their parent if it is less than `least`, or a small part among many siblings. `paths`
@@ -99,7 +104,9 @@ fn fold_spread_load(paths: &mut [PathLoad], depth: usize, least: f64) {
     let least_here = if is_spread { least.max(weight(paths) / CHILDREN_MAX as f64) } else { least };
     for subtree in paths.chunk_by_mut(is_same) {
         if weight(subtree) < least_here {
-            subtree.iter_mut().for_each(|entry| entry.place = Some(below(path_of(entry), depth)));
+            for entry in subtree.iter_mut() {
+                entry.place = Some(below(path_of(entry), depth));
+            }
         } else {
             fold_spread_load(subtree, depth + 1, least);
         }
@@ -126,7 +133,8 @@ fn weight(paths: &[PathLoad]) -> f64 {
 }
 
 fn largest_first(one: Option<Load>, other: Option<Load>) -> Ordering {
-    let (one, other) = (one.unwrap_or_default(), other.unwrap_or_default());
+    let one = one.unwrap_or_default();
+    let other = other.unwrap_or_default();
     let requests = |load: Load| load.reads_per_second + load.writes_per_second;
     requests(other).total_cmp(&requests(one)).then(other.watches.total_cmp(&one.watches))
 }

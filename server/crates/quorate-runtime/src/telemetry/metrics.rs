@@ -107,12 +107,14 @@ impl Default for Metrics {
 
 impl Metrics {
     fn new() -> Metrics {
-        let (files, tenants) = (FileStatuses::default(), TenantMetrics::default());
+        let files = FileStatuses::default();
+        let tenants = TenantMetrics::default();
         let mut registry = Registry::with_prefix("quorate");
         registry.register_collector(Box::new(files.clone()));
         registry.register_collector(Box::new(tenants.clone()));
         registry.register_collector(Box::new(PanicCount));
-        let (last_backup, help) = (Gauge::default(), "Time of the last verified backup from this server; 0 for none");
+        let last_backup = Gauge::default();
+        let help = "Time of the last verified backup from this server; 0 for none";
         registry.register_with_unit("backup_timestamp", help, Unit::Seconds, last_backup.clone());
         let requests: Family<OpLabel, Counter> = Family::default();
         registry.register("requests", "Processed requests by operation", requests.clone());

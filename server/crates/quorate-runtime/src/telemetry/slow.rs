@@ -31,7 +31,8 @@ impl LoggedOp {
     /// Logs a slow request. This function is cold, to keep the code of fast requests small.
     #[cold]
     pub fn log_slow(self, api: &'static str, took: Duration, zxid: Zxid, response: &Response) {
-        let (op, path_bytes) = (self.op(), self.path_bytes);
+        let op = self.op();
+        let path_bytes = self.path_bytes;
         let result = response.as_ref().err().map_or("OK", |error| error.code().reason());
         // Users' log queries depend on the field name `door`.
         tracing::warn!(door = api, op, path_bytes, ?took, result, %zxid, "slow request");

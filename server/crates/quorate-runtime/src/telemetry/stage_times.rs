@@ -53,7 +53,7 @@ impl StageTimes {
         std::array::from_fn(|stage| {
             let before = marks.partition_point(|mark| mark.reached[stage] < zxid);
             // A zxid below the first mark has reached the stage at an unknown earlier time.
-            let first = marks.get(before).filter(|_| before > 0);
+            let first = if before > 0 { marks.get(before) } else { None };
             first.map(|mark| mark.at).filter(|at| *at >= since)
         })
     }
@@ -72,7 +72,8 @@ mod tests {
 
     #[test]
     fn returns_times_of_all_stages() {
-        let (times, start) = (StageTimes::default(), SystemTime::now());
+        let times = StageTimes::default();
+        let start = SystemTime::now();
         let at = |ms| start + Duration::from_millis(ms);
         let mark = |ms, reached: [u64; STAGES]| times.mark(at(ms), reached.map(Zxid));
         mark(0, [4, 4, 4, 4]);

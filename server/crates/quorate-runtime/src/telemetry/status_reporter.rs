@@ -222,7 +222,8 @@ mod tests {
     fn election_is_one_change_until_the_leader_is_established() {
         let mut status_reporter = StatusReporter::new(Arc::new(Metrics::default()));
         let mut role_state = |epoch, leader, serving| {
-            let (epoch, leader) = (Epoch(epoch), ServerId(leader));
+            let epoch = Epoch(epoch);
+            let leader = ServerId(leader);
             let status = Status { role: Role::Leading, epoch, leader, serving, ..Status::default() };
             status_reporter.update(&status, Instant::now());
             status_reporter.role_state

@@ -70,10 +70,12 @@ fn check_healed(server: &Server) {
 #[test]
 fn start_skips_damage_only_before_the_snapshot() {
     let server = sample(1);
-    let (digest, disk) = (server.digest(), server.disk.clone());
+    let digest = server.digest();
+    let disk = server.disk.clone();
     server.log.close().unwrap();
     let disk = disk.crash(Crash::Power);
-    let (batches, covered) = (find_in_log(&disk, "QBAT"), find_in_log(&disk, "/n11").remove(0));
+    let batches = find_in_log(&disk, "QBAT");
+    let covered = find_in_log(&disk, "/n11").remove(0);
     // The last batch only marks the clean shutdown.
     let needed = batches.iter().find(|batch| **batch > covered).unwrap()..batches.last().unwrap();
     assert!(batches[0].0 < covered.0 && covered.0 == needed.end.0, "{batches:?}");

@@ -73,7 +73,9 @@ impl Server {
     }
 
     pub(crate) fn send_create(&mut self, path: &str, bytes: usize) {
-        let (path, data, acl) = (Path::new(path).unwrap(), Some(vec![b'x'; bytes].into()), Acl::OPEN.entries());
+        let path = Path::new(path).unwrap();
+        let data = Some(vec![b'x'; bytes].into());
+        let acl = Acl::OPEN.entries();
         self.send(Update::Write(WriteOp::Create { path, data, acl, mode: CreateMode::Persistent, parents: false }));
     }
 

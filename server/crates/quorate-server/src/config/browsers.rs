@@ -25,7 +25,8 @@ fn parse_all(
     parse: impl Fn(&str) -> Result<String, &'static str>,
 ) -> Result<Vec<String>, ConfigError> {
     let invalid = |value: &str, reason: &str| {
-        let (value, reason) = (format!("{value:?}"), reason.to_owned());
+        let value = format!("{value:?}");
+        let reason = reason.to_owned();
         ConfigError::Invalid { setting, value, reason }
     };
     // Flags and variables may have spaces after commas. An empty variable is a list with one empty value.

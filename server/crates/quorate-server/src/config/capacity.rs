@@ -63,7 +63,7 @@ impl CapacitySettings {
             self.connections_max.unwrap_or(subscribers_max.max(DEFAULT_MIN).saturating_add(OTHER_CONNECTIONS));
         check("connections_max", connections_max, connections_max > 0, "it must be at least 1")?;
         Ok(Capacity {
-            memory_bytes: usable.filter(|_| set != Some(0)).unwrap_or(0),
+            memory_bytes: if set == Some(0) { 0 } else { usable.unwrap_or(0) },
             memory_bytes_max: set.unwrap_or(u64::MAX),
             subscribers_max,
             connections_max,
@@ -82,7 +82,8 @@ impl Capacity {
     }
 
     async fn follow_memory(self, mut available: impl FnMut() -> Option<u64>, mut set_limit: impl FnMut(u64)) {
-        let (mut limit, mut previous) = (self.memory_bytes, None);
+        let mut limit = self.memory_bytes;
+        let mut previous = None;
         loop {
             let found = available().map(|bytes| bytes.min(self.memory_bytes_max));
             // A file that could not be read, for lack of descriptors, looks like a lifted limit.
@@ -110,10 +111,12 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn limit_follows_the_control_group_up_to_the_setting() {
-        let (memory_bytes, memory_bytes_max) = (500, 800);
+        let memory_bytes = 500;
+        let memory_bytes_max = 800;
         let capacity =
             Capacity { memory_bytes, memory_bytes_max, subscribers_max: 1, connections_max: 1, watch_age_max: None };
-        let (mut readings, mut limits) = ([500, 9_000, 500, 300, 600, 600, 9_000, 9_000].into_iter(), Vec::new());
+        let mut readings = [500, 9_000, 500, 300, 600, 600, 9_000, 9_000].into_iter();
+        let mut limits = Vec::new();
         let following = capacity.follow_memory(|| readings.next(), |bytes| limits.push(bytes));
         tokio::time::timeout(20 * RESIZE_INTERVAL, following).await.unwrap_err();
         assert_eq!(limits, [300, 600, 800]);

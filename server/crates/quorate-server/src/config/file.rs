@@ -52,7 +52,10 @@ pub(super) fn read(path: &Path, flags: &Settings) -> Result<Settings, ConfigErro
 fn missing_data_dir(text: &str) -> Option<LocationError> {
     let data_dir = PathBuf::from(zoo_cfg::java_properties(text.as_bytes()).ok()?.remove("dataDir")?);
     let has_files = std::fs::read_dir(&data_dir).is_ok_and(|mut entries| entries.next().is_some());
-    let volume = volumes::missing_volume(&data_dir).filter(|_| !has_files)?;
+    if has_files {
+        return None;
+    }
+    let volume = volumes::missing_volume(&data_dir)?;
     let remedy = "If the volume no longer exists, delete its line in /etc/fstab".to_owned();
     Some(LocationError::Unmounted { configured: data_dir, volume, remedy })
 }

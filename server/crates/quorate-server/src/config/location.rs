@@ -275,7 +275,8 @@ mod tests {
     #[test]
     fn empty_directory_on_a_missing_volume_is_not_new() {
         let locate = |initialize, is_member| {
-            let (configured, missing_volume) = (PathBuf::from("/no-such-volume/data"), Some("/no-such-volume".into()));
+            let configured = PathBuf::from("/no-such-volume/data");
+            let missing_volume = Some("/no-such-volume".into());
             DataDirSearch { configured, is_derived: false, zoo_cfg_dirs: &[], file_dir: None, missing_volume }
                 .locate(initialize, is_member)
         };

@@ -111,7 +111,8 @@ impl TakeoverSettings {
         let reason =
             "the other settings of a takeover need it: list the first port of each line `server.N` of ZooKeeper";
         check("follow_zookeeper", "missing", !config.follow.is_empty() || config == TakeoverConfig::default(), reason)?;
-        let (listener, tls_listener) = (api.plain_address, api.encrypted.as_ref().map(|encrypted| encrypted.address));
+        let listener = api.plain_address;
+        let tls_listener = api.encrypted.as_ref().map(|encrypted| encrypted.address);
         for (setting, targets) in [("relay_zookeeper", &config.relay), ("relay_zookeeper_tls", &config.relay_tls)] {
             for target in targets {
                 let is_own = [listener, tls_listener].iter().flatten().any(|own| leads_to(target, *own));

@@ -38,7 +38,8 @@ fn zookeeper_config_gives_only_the_rules_for_clients() {
     );
     let text = format!("zookeeper_config = {:?}\nzookeeper_words = ['mntr']", zoo_cfg.path());
     let config = resolve_file(&text, &["-Dzookeeper.skipACL=yes"]).unwrap();
-    let (api, plain) = (&config.zookeeper.api, resolve(&[]).unwrap());
+    let api = &config.zookeeper.api;
+    let plain = resolve(&[]).unwrap();
     assert_eq!((api.connections_per_address_max, api.tick_ms, config.enforce_quotas), (0, 3_000, false));
     assert!(api.skips_acls && api.words.allow("mntr") && !api.words.allow("ruok"));
     assert_eq!(api.logins.required_schemes, ["sasl"]);
@@ -243,7 +244,8 @@ fn client_certificates_allow_non_loopback_addresses() {
 
 #[test]
 fn tokens_allow_non_loopback_addresses_with_tls() {
-    let (empty, open) = (write_file(""), write_file("anonymous = [\"znode:read\"]"));
+    let empty = write_file("");
+    let open = write_file("anonymous = [\"znode:read\"]");
     let [empty, open] = [&empty, &open].map(|file| file.path().to_str().unwrap());
     let tls = ["--tls-cert", "c", "--tls-key", "k"];
     let remote = ["--http", "0.0.0.0:1", "--zookeeper-tls", "0.0.0.0:2"];

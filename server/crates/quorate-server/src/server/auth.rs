@@ -1,7 +1,6 @@
 //! Starts the authentication of callers.
 
 use quorate_auth::{AuthFileInfo, Authenticator};
-use quorate_runtime::audit::AuditLog;
 use quorate_runtime::handles::Handles;
 
 use super::StartError;
@@ -21,8 +20,14 @@ pub(super) fn load(config: &Config) -> Result<Authenticator, StartError> {
 /// Follows the changes of the auth file, and reports them in the metrics and in the audit log.
 pub(super) fn start(authenticator: &Authenticator, Handles { metrics, audit, .. }: &Handles, tasks: &Tasks) {
     metrics.register(|registry| registry.register_collector(Box::new(AuthFileInfo(authenticator.clone()))));
-    authenticator.file_status().into_iter().for_each(|status| metrics.files.add("auth", status));
+    if let Some(status) = authenticator.file_status() {
+        metrics.files.add("auth", status);
+    }
     let audit = audit.clone();
-    let on_change = move || audit.iter().for_each(AuditLog::record_auth_file);
+    let on_change = move || {
+        if let Some(audit) = &audit {
+            audit.record_auth_file();
+        }
+    };
     tasks.tracker.spawn(authenticator.clone().keep_fresh_and_report(tasks.stop.clone().cancelled_owned(), on_change));
 }

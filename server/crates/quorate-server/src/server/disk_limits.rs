@@ -111,7 +111,8 @@ impl DiskLimits {
     pub(super) fn log(&self, config: &Config, volume: Volume) {
         let DiskLimits { segment_bytes, snapshot_records, snapshot_bytes, snapshots_kept, retention: _ } = *self;
         let total_bytes = volume.total_bytes;
-        let (volume, free) = (Size(total_bytes), Size(volume.free_bytes));
+        let free = Size(volume.free_bytes);
+        let volume = Size(total_bytes);
         tracing::info!(
             %volume, %free, segment_bytes, snapshot_records, snapshot_bytes, snapshots_kept, "disk limits"
         );
@@ -128,7 +129,8 @@ impl DiskLimits {
         ];
         for (setting, bytes, max) in settings {
             if let Some(bytes) = bytes.filter(|bytes| *bytes > max) {
-                let (value, max) = (Size(bytes), Size(max / MIB * MIB));
+                let value = Size(bytes);
+                let max = Size(max / MIB * MIB);
                 tracing::warn!(
                     %volume,
                     "{setting} = {value} does not fit the volume: set at most {max}, or remove the setting"

@@ -51,10 +51,14 @@ impl Socket {
         let api = Api::new(Arc::clone(handles), api_config(config), snapshots)
             .with_authenticator(authenticator.clone())
             .with_subscribers(ports.subscribers.clone());
-        self.tls.iter().for_each(|tls| ports.keep_fresh("grpc", tls, &handles.metrics));
-        let (ports, running) = (ports.clone(), Running { api: api.clone(), address });
+        if let Some(tls) = &self.tls {
+            ports.keep_fresh("grpc", tls, &handles.metrics);
+        }
+        let ports = ports.clone();
+        let running = Running { api: api.clone(), address };
         let accept = move |listener| {
-            let (api, tls) = (api.clone(), self.tls.clone());
+            let api = api.clone();
+            let tls = self.tls.clone();
             let bytes = PLAIN_BYTES + HTTP2_BYTES + tls.as_ref().map_or(0, |_| TLS_BYTES);
             ports.accept(listener, bytes, move |stream, connection, stop| {
                 api.serve_socket(tls.clone(), stream, connection, stop)

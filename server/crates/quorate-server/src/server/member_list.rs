@@ -116,7 +116,8 @@ mod tests {
         let check = |listed: &[u8], current: &Members, expected: Option<Members>| {
             assert_eq!(detect_change(dir.path(), &members(0, listed), Some(current)).unwrap(), expected);
         };
-        let (five, three) = (members(0, &[1, 2, 3, 4, 5]), members(0, &[1, 2, 3]));
+        let five = members(0, &[1, 2, 3, 4, 5]);
+        let three = members(0, &[1, 2, 3]);
         check(&[1, 2, 3, 4, 5], &five, None);
         check(&[1, 2, 3], &five, Some(three.clone()));
         // The server restarts before a majority has announced the new list.
@@ -130,7 +131,8 @@ mod tests {
     #[test]
     fn first_start_only_records_the_list() {
         let dir = tempfile::tempdir().unwrap();
-        let (listed, current) = (members(0, &[1, 2]), members(5, &[1, 2, 3]));
+        let listed = members(0, &[1, 2]);
+        let current = members(5, &[1, 2, 3]);
         assert_eq!(detect_change(dir.path(), &listed, Some(&current)).unwrap(), None);
         assert_eq!(detect_change(dir.path(), &listed, Some(&current)).unwrap(), None);
     }

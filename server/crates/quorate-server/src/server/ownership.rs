@@ -40,7 +40,8 @@ impl Ownership {
         recovered: &Recovered<RealDisk>,
         disk: &RealDisk,
     ) -> Result<Ownership, StartError> {
-        let (meta, found) = (&recovered.found.meta, &recovered.found);
+        let meta = &recovered.found.meta;
+        let found = &recovered.found;
         let owner = (meta.server_id, meta.cluster_id);
         let Some(ensemble) = &config.ensemble else {
             return check_standalone(config, recovered.recovery.configs()).map(|()| Ownership::Own);
@@ -72,7 +73,8 @@ impl Ownership {
         disk: RealDisk,
         options: &Options,
     ) -> Result<(), RecoverError> {
-        let (cluster, server) = (ensemble.cluster, ensemble.server);
+        let cluster = ensemble.cluster;
+        let server = ensemble.server;
         let path = config.data_dir.display();
         match self {
             Ownership::Own => {}

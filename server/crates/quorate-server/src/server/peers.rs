@@ -57,7 +57,9 @@ impl Socket<'_> {
         let (listener, address) = ports::listen(API, peer, socket)?;
         let peers =
             Peers::start(config, Identity { cluster, server }, listener, snapshots.clone(), Arc::new(inbox.clone()));
-        peers.file_status().into_iter().for_each(|status| metrics.files.add("peer", status));
+        if let Some(status) = peers.file_status() {
+            metrics.files.add("peer", status);
+        }
         let members = members.iter().map(|(_, member)| member.address.peer.clone()).collect();
         tasks.spawn_until_stop(peer_address::report_loopback(address, members, Arc::clone(published)));
         Ok((peers, address))

@@ -67,12 +67,16 @@ pub(super) fn start_api_threads(config: &Config, handles: &Handles, tasks: &Task
 }
 
 fn create_handles(config: &Config, meta: &Meta, boot_id: u64, clock: Clock) -> Result<Arc<Handles>, StartError> {
-    let (cluster, server, metrics) = (meta.cluster_id, meta.server_id, Arc::new(Metrics::default()));
+    let cluster = meta.cluster_id;
+    let server = meta.server_id;
+    let metrics = Arc::new(Metrics::default());
     let audit = config.audit_log.as_ref().map(|file| AuditLog::start(file, config.audit_writes, server, &metrics));
     let audit = audit.transpose().map_err(StartError::Thread)?;
     metrics.recovery_ended(clock.uptime_ms());
-    let (outbox_limits, slow_ms) = (config.outbox, config.slow_request.as_millis().try_into().unwrap_or(u64::MAX));
-    let (threads, flow) = (config.threads, Flow::new(config.read_timeout));
+    let outbox_limits = config.outbox;
+    let slow_ms = config.slow_request.as_millis().try_into().unwrap_or(u64::MAX);
+    let threads = config.threads;
+    let flow = Flow::new(config.read_timeout);
     metrics.register(|registry| registry.register_collector(Box::new(flow.clone())));
     let options = Options { cluster, server, boot_id, threads, clock, outbox_limits, flow, metrics, audit, slow_ms };
     Ok(Handles::new(options))
@@ -87,7 +91,9 @@ fn apply_settings(config: &Config, replica: &mut Replica, clock: Clock) -> Resul
     if let Some(ensemble) = config.ensemble.as_ref().filter(|ensemble| ensemble.defines_membership) {
         let changed = member_list::detect_change(path, &ensemble.founding, replica.configured_members());
         let changed = changed.map_err(|source| StartError::DataDir { path: path.clone(), source })?;
-        changed.into_iter().for_each(|list| replica.step(Input::Control(Control::MemberList(list)), clock.now()));
+        if let Some(list) = changed {
+            replica.step(Input::Control(Control::MemberList(list)), clock.now());
+        }
     }
     Ok(())
 }

@@ -349,7 +349,8 @@ async fn large_batches_take_turns_with_other_clients() {
 
 #[tokio::test]
 async fn clients_must_not_be_able_to_join_as_servers() {
-    let (authority, dir) = (Authority::new(), tempfile::tempdir().unwrap());
+    let authority = Authority::new();
+    let dir = tempfile::tempdir().unwrap();
     let CertificateFiles { cert, key } = authority.certificate("127.0.0.1");
     let auth = dir.path().join("auth.toml");
     std::fs::write(&auth, "").unwrap();

@@ -62,7 +62,8 @@ impl Sockets {
         let current = plain_address.map(CurrentAddress::new);
         let info =
             ServerInfo { address: current.clone(), tls: tls_address.zip(self.tls.clone()), ..server_info(config) };
-        let (tasks, permits) = (&ports.tasks, Arc::clone(&ports.permits));
+        let tasks = &ports.tasks;
+        let permits = Arc::clone(&ports.permits);
         let gate = quorate_takeover::start(&config.takeover, handles, permits, &tasks.tracker, &tasks.stop);
         let api = Api::new(Arc::clone(handles), config.zookeeper.api.clone(), info)
             .with_authenticator(authenticator.clone())
@@ -72,7 +73,8 @@ impl Sockets {
             accept(ports, listener, api.clone(), Some(tls));
         }
         let listeners = plain.zip(current).map(|(listener, current)| {
-            let (ports, api) = (ports.clone(), api.clone());
+            let ports = ports.clone();
+            let api = api.clone();
             ListenerSet::new(listener, current, move |listener| accept(&ports, listener, api.clone(), None))
         });
         Ok((Running { api, plain_address, tls_address }, listeners))

@@ -185,12 +185,14 @@ impl BatchWriter {
         frames: &[Frame],
         header: Option<&[u8; DATA_OFFSET as usize]>,
     ) -> Result<(), IoError> {
-        let (last, end) = (segment.last, segment.end);
+        let last = segment.last;
+        let end = segment.end;
         let written = self
             .write(segment, batch, frames, header)
             .and_then(|()| segment.file.sync_data().during("sync", &segment.path));
         if written.is_err() {
-            (segment.last, segment.end) = (last, end);
+            segment.last = last;
+            segment.end = end;
             segment.index.cut(end);
             // The bytes that the failed write has left are zeroed later, unless another batch overwrites them first.
             segment.filled = segment.filled.min(end);
@@ -216,7 +218,9 @@ impl BatchWriter {
         if copied {
             self.scratch.clear();
             self.scratch.resize(HEADER_BYTES, 0);
-            frames.iter().for_each(|frame| self.scratch.extend_from_slice(frame.bytes()));
+            for frame in frames {
+                self.scratch.extend_from_slice(frame.bytes());
+            }
             batch.payload_crc = crc32c(&self.scratch[HEADER_BYTES..]);
             self.scratch[..HEADER_BYTES].copy_from_slice(&batch.encode());
             parts.push(&self.scratch);

@@ -135,7 +135,8 @@ impl Extent {
         if self.after <= at
             && let Some((prev, _, found)) = segment.find_batch_after(at, |_| ())?
         {
-            (self.after, offset) = (prev.zxid, found);
+            self.after = prev.zxid;
+            offset = found;
         }
         self.check(disk, &mut offset, u64::MAX)
     }
@@ -147,7 +148,8 @@ impl Extent {
     /// None is fatal, see [`LogError::damaged_file`]. Another call reads the same place from the device again.
     pub fn check<D: Disk>(&mut self, disk: &D, offset: &mut u64, bytes: u64) -> Result<bool, LogError> {
         let segment = open_segment(&DataDir::unlocked(disk.clone()), self.identity, self.id)?;
-        let (from, appends_at) = (*offset, self.appends_at);
+        let from = *offset;
+        let appends_at = self.appends_at;
         let corrupt = |offset, after, what| {
             segment.file.drop_cache(appends_at);
             let reason = format!("the {what} differs from what was written");

@@ -185,7 +185,8 @@ impl<F: DiskFile> Scan<F> {
         let damage = match &error {
             ReadError::Corrupt(damage) => damage.clone(),
             ReadError::Io(error) if error.is_device_error() => {
-                let (file, reason) = (error.path.clone(), error.source.to_string());
+                let file = error.path.clone();
+                let reason = error.source.to_string();
                 Corruption { file, offset: 0, batch: None, after: Zxid::ZERO, reason }
             }
             ReadError::Io(_) => return Err(error),
@@ -265,7 +266,8 @@ impl<F: DiskFile> Scan<F> {
             }
             None => {}
         }
-        (segment.start, segment.last) = (self.last, self.last);
+        segment.start = self.last;
+        segment.last = self.last;
         let first_sequence = self.next_sequence;
         let continues_log = self.invalid_tail.is_none();
         if continues_log {
@@ -306,7 +308,8 @@ impl<F: DiskFile> Scan<F> {
                 }
             });
         } else if header.first_sequence < self.next_sequence {
-            let (found, next) = (header.first_sequence, self.next_sequence);
+            let found = header.first_sequence;
+            let next = self.next_sequence;
             let reason = format!("the segment begins with batch {found}, expected batch {next} or a later one");
             return Err(self.corrupt(path, 0, reason));
         }
@@ -347,7 +350,8 @@ impl<F: DiskFile> Scan<F> {
         let invalid = loop {
             match reader.next().during("read", &segment.path)? {
                 Ok(batch) => {
-                    let (prev, offset) = (batch.header.prev, batch.offset);
+                    let prev = batch.header.prev;
+                    let offset = batch.offset;
                     match self.add_batch(batch) {
                         Ok(()) => index.add(prev, offset),
                         Err(reason) => break Some((offset, reason, has_header || offset > DATA_OFFSET)),
@@ -362,7 +366,8 @@ impl<F: DiskFile> Scan<F> {
             }
         };
         segment.end = invalid.as_ref().map_or(reader.offset(), |(offset, ..)| *offset);
-        (segment.last, segment.index) = (self.last, index);
+        segment.last = self.last;
+        segment.index = index;
         self.invalid_tail = invalid.map(|(offset, reason, is_corruption)| {
             let file = segment.path.clone();
             InvalidTail { file, offset, reason, is_corruption }
@@ -373,7 +378,9 @@ impl<F: DiskFile> Scan<F> {
     fn add_batch(&mut self, batch: Batch) -> Result<(), String> {
         let header = batch.header.clone();
         if (header.sequence, header.prev) != (self.next_sequence, self.last) {
-            let (prev, last, next) = (header.prev.zxid, self.last.zxid, self.next_sequence);
+            let prev = header.prev.zxid;
+            let last = self.last.zxid;
+            let next = self.next_sequence;
             return Err(format!(
                 "found batch {} after zxid {prev}, expected batch {next} after zxid {last}",
                 header.sequence
@@ -468,7 +475,10 @@ pub(super) fn open_segment_at<D: Disk>(
     let allocated = file.len().during("read the length of", &path)?;
     let start = LogPosition::default();
     let index = Index::default();
-    let (mark, last, end, filled) = (identity.salt.mark(id), start, DATA_OFFSET, 0);
+    let mark = identity.salt.mark(id);
+    let last = start;
+    let end = DATA_OFFSET;
+    let filled = 0;
     Ok(Segment { id, mark, path, file, start, last, end, allocated, filled, index })
 }
 
@@ -488,13 +498,15 @@ impl<F: DiskFile> Segment<F> {
                 found = Some((offset, header));
             }
         };
-        let (mut from, mut not_found) = (DATA_OFFSET, Ok(None));
+        let mut from = DATA_OFFSET;
+        let mut not_found = Ok(None);
         while let Err(error) = self.visit_headers(from, &mut visit) {
             let is_unreadable = |offset: &u64| self.file.read_at(&mut [0; SECTOR_BYTES], *offset).is_err();
             let Some(sector) = (from..self.allocated).step_by(SECTOR_BYTES).find(is_unreadable) else {
                 return Err(error);
             };
-            (from, not_found) = (sector + SECTOR_BYTES as u64, Err(error));
+            from = sector + SECTOR_BYTES as u64;
+            not_found = Err(error);
         }
         let Some((offset, batch)) = found else { return not_found };
         Ok(Some(match batch.last.zxid == at {
@@ -507,7 +519,8 @@ impl<F: DiskFile> Segment<F> {
     /// continue the log.
     pub(crate) fn visit_headers(&self, offset: u64, mut visit: impl FnMut(u64, BatchHeader)) -> Result<(), ReadError> {
         let mut pieces = PieceReader::new(&self.file, self.allocated, PIECE_BYTES);
-        let (mut offset, mut blank_bytes) = (offset.max(DATA_OFFSET), 0);
+        let mut offset = offset.max(DATA_OFFSET);
+        let mut blank_bytes = 0;
         loop {
             let piece = pieces.get(offset, PIECE_BYTES).during("read", &self.path)?;
             if is_zero(&piece) {

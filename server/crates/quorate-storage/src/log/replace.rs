@@ -33,7 +33,8 @@ impl<D: Disk> Log<D> {
         let batches = batches_of(tail);
         let bytes = batches.iter().map(|batch| batch_bytes(batch.iter().map(|frame| frame.bytes().len()).sum()));
         let mut segment = self.take_segment(DATA_OFFSET + bytes.sum::<u64>())?;
-        (segment.start, segment.last) = (start, start);
+        segment.start = start;
+        segment.last = start;
         let sequence = first_sequence + batches.len() as u64;
         if let Err(error) = self.fill_replacement(&mut segment, first_sequence, &batches) {
             return Err(self.put_back(segment, error));

@@ -103,16 +103,22 @@ impl<D: Disk> Log<D> {
             self.failed = true;
             return error.into();
         }
-        (segment.end, segment.allocated, segment.filled) = (DATA_OFFSET, 0, 0);
+        segment.end = DATA_OFFSET;
+        segment.allocated = 0;
+        segment.filled = 0;
         segment.index = Index::default();
-        (self.spare, self.has_failed_spare) = (Some(segment), true);
+        self.spare = Some(segment);
+        self.has_failed_spare = true;
         self.empty_spare().err().unwrap_or(LogError::Full(error))
     }
 
     /// Durably empties a spare to which a write has failed. Until then, no records may be written to other segments: a
     /// loss of power could restore the spare's header, and the spare would replace these records.
     pub(super) fn empty_spare(&mut self) -> Result<(), LogError> {
-        let Some(spare) = self.spare.as_mut().filter(|_| self.has_failed_spare) else { return Ok(()) };
+        if !self.has_failed_spare {
+            return Ok(());
+        }
+        let Some(spare) = &mut self.spare else { return Ok(()) };
         let emptied = spare.file.set_len(0).and_then(|()| spare.file.sync_data());
         match emptied.during("empty", &spare.path) {
             Ok(()) => {
@@ -197,7 +203,8 @@ fn reserve<F: DiskFile>(segment: &mut Segment<F>, len: u64) -> Result<(), IoErro
         Err(error) => {
             if error.is_full() {
                 segment.file.set_len(0).during("shorten", &segment.path)?;
-                (segment.allocated, segment.filled) = (0, 0);
+                segment.allocated = 0;
+                segment.filled = 0;
             }
             Err(error)
         }

@@ -28,7 +28,8 @@ fn position() -> impl Strategy<Value = LogPosition> {
 /// The payload of a batch: a valid history with its end and its number of records, or arbitrary bytes without an end.
 fn payload() -> impl Strategy<Value = (Vec<u8>, Option<LogPosition>, u32)> {
     let valid = (0..5u32).prop_map(|count| {
-        let (mut bytes, mut last) = (Vec::new(), LogPosition::default());
+        let mut bytes = Vec::new();
+        let mut last = LogPosition::default();
         for counter in 0..count {
             let kind = if counter == 0 { FrameKind::Marker } else { FrameKind::Txn };
             let frame = Frame::encode(kind, Zxid::new(Epoch(1), counter), last.chain, b"content");
@@ -91,9 +92,13 @@ proptest! {
 
 /// The header of a batch that marks a million earlier batches as durable.
 fn forged_header(mark: Mark) -> [u8; HEADER_BYTES] {
-    let (prev, last) = (LogPosition::default(), LogPosition { zxid: Zxid(1), chain: 1 });
-    let (sequence, durable_sequence) = (1_000_001, 1_000_000);
-    let (count, payload_bytes, payload_crc) = (1, 100, 0);
+    let prev = LogPosition::default();
+    let last = LogPosition { zxid: Zxid(1), chain: 1 };
+    let sequence = 1_000_001;
+    let durable_sequence = 1_000_000;
+    let count = 1;
+    let payload_bytes = 100;
+    let payload_crc = 0;
     let hints = LogHints::default();
     BatchHeader { mark, sequence, durable_sequence, prev, last, hints, clean: false, count, payload_bytes, payload_crc }
         .encode()

@@ -178,7 +178,9 @@ fn cut(sectors: &mut Sectors, len: u64, sector_bytes: usize) {
 /// The content of a sector after an interrupted write of `new` over `old`.
 fn tear(mut old: Vec<u8>, mut new: Vec<u8>, faults: &Faults, rng: &mut Rng) -> Vec<u8> {
     if faults.torn_garbage {
-        old.iter_mut().for_each(|byte| *byte = rng.next_u64() as u8);
+        for byte in &mut old {
+            *byte = rng.next_u64() as u8;
+        }
         return old;
     }
     // Tears the sector between the first and the last byte that the write changes. Elsewhere, a tear has no effect.

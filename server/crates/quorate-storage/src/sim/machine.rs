@@ -117,7 +117,9 @@ impl Machine {
                 }
                 dir.live = dir.durable.clone();
             }
-            self.files.values_mut().for_each(|file| file.lose_power(&self.faults, &mut self.rng));
+            for file in self.files.values_mut() {
+                file.lose_power(&self.faults, &mut self.rng);
+            }
         }
         for file in self.files.values_mut() {
             if self.rng.chance(self.faults.rot) {
@@ -150,7 +152,8 @@ impl Machine {
 
     /// The directories and files that a name leads to, and the open files.
     fn in_use(&self) -> (BTreeSet<u64>, BTreeSet<u64>) {
-        let (mut dirs, mut files) = (BTreeSet::from([ROOT]), self.handles.keys().copied().collect::<BTreeSet<_>>());
+        let mut dirs = BTreeSet::from([ROOT]);
+        let mut files = self.handles.keys().copied().collect::<BTreeSet<_>>();
         let mut unvisited = vec![ROOT];
         while let Some(id) = unvisited.pop() {
             let dir = &self.dirs[&id];

@@ -16,8 +16,10 @@ const BYTES_MAX: u64 = 1024 * 1024;
 
 impl<D: Disk> SnapshotDir<D> {
     pub(super) fn write_ages(&self, ages: &[u8]) -> Result<(), IoError> {
-        let (disk, dir) = (&self.data_dir().disk, layout::generation_dir(self.generation()));
-        let (path, tmp) = (format!("{dir}/{FILE}"), format!("{dir}/{FILE_TMP}"));
+        let disk = &self.data_dir().disk;
+        let dir = layout::generation_dir(self.generation());
+        let path = format!("{dir}/{FILE}");
+        let tmp = format!("{dir}/{FILE_TMP}");
         if disk.list(&dir).during("list", &dir)?.iter().any(|name| name == FILE_TMP) {
             // An earlier attempt has failed.
             self.data_dir().remove(&tmp)?;

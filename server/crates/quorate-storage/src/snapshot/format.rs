@@ -83,7 +83,9 @@ pub(crate) fn encode_header(header: &SnapshotHeader) -> (Bytes, u32) {
 /// The lengths in the fixed part of a header, if it is valid.
 pub(crate) fn decode_lengths(bytes: &[u8]) -> Option<HeaderLengths> {
     let mut fields = FieldReader::from(bytes.get(..HEADER_BYTES)?);
-    let (magic, _crc, version) = (fields.u64(), fields.u32(), fields.u32());
+    let magic = fields.u64();
+    let _crc = fields.u32();
+    let version = fields.u32();
     let [_cluster_id, _zxid, _chain] = [fields.u64(), fields.u64(), fields.u64()];
     let lengths = HeaderLengths { epochs: fields.u32() as usize, config: fields.u32() as usize };
     let is_valid =

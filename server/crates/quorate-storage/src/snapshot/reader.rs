@@ -39,7 +39,8 @@ impl<F: DiskFile> SnapshotReader<F> {
     }
 
     pub(crate) fn check_identity(&self, cluster_id: ClusterId, zxid: Zxid) -> Result<(), SnapshotError> {
-        let (found_id, found_zxid) = (self.header.cluster_id, self.header.position.zxid);
+        let found_id = self.header.cluster_id;
+        let found_zxid = self.header.position.zxid;
         if (found_id, found_zxid) == (cluster_id, zxid) {
             return Ok(());
         }
@@ -77,7 +78,8 @@ impl<F: DiskFile> SnapshotReader<F> {
                 Some(_) | None => return Ok(false),
             }
         }
-        (self.offset, self.has_skipped) = (offset, true);
+        self.offset = offset;
+        self.has_skipped = true;
         Ok(true)
     }
 

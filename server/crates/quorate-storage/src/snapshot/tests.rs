@@ -106,7 +106,8 @@ fn foreign_or_reordered_chunks_are_rejected() {
     let mut snapshots = open(&disk);
     write(&mut snapshots, 5);
     write(&mut snapshots, 6);
-    let (five, six) = (layout::snapshot(1, Zxid(5)), layout::snapshot(1, Zxid(6)));
+    let five = layout::snapshot(1, Zxid(5));
+    let six = layout::snapshot(1, Zxid(6));
     let mut bytes = Vec::new();
     disk.tamper(&five, |content| bytes.clone_from(content));
     let starts: Vec<usize> = bytes.windows(4).enumerate().filter(|(_, tag)| tag == b"CHNK").map(|(at, _)| at).collect();
@@ -173,7 +174,8 @@ fn purge_does_not_count_deleted_snapshots() {
 
 /// Parses bytes in pieces of `size`.
 fn parse(bytes: &[u8], size: usize) -> Result<Vec<SnapshotPart>, Damage> {
-    let (mut parser, mut parts) = (SnapshotParser::default(), Vec::new());
+    let mut parser = SnapshotParser::default();
+    let mut parts = Vec::new();
     for piece in bytes.chunks(size) {
         parser.push(piece);
         while let Some(part) = parser.next()? {

@@ -136,7 +136,9 @@ impl<D: Disk> SnapshotWriter<D> {
         self.dir.disk.rename(&self.path, &path).during("rename", &self.path)?;
         self.finished = true;
         self.dir.sync_dir(&layout::generation_dir(self.generation))?;
-        let (position, generation, file_bytes) = (self.position, self.generation, self.len);
+        let position = self.position;
+        let generation = self.generation;
+        let file_bytes = self.len;
         Ok(Some(SnapshotInfo { position, generation, file_bytes, verified: true }))
     }
 

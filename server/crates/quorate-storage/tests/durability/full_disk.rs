@@ -362,7 +362,8 @@ fn snapshot_is_installed_after_segments_could_not_be_removed() {
 fn replaced_segments_are_removed_once_space_is_free() {
     let disk = disk(u64::MAX);
     let (mut storage, _) = initialized(&disk);
-    let (mut model, mut rng) = (Model::new(), Rng::new(9));
+    let mut model = Model::new();
+    let mut rng = Rng::new(9);
     let segments = |disk: &SimDisk| disk.paths().iter().filter(|path| path.ends_with(".qlog")).count();
     while segments(&disk) < 5 {
         let frame = model.small_frame(&mut rng);
@@ -397,7 +398,8 @@ fn start_ignores_replaced_segments_that_could_not_be_removed() {
     for seed in 0..40 {
         let disk = SimDisk::new(seed, Faults::default());
         let (mut storage, _) = initialized(&disk);
-        let (mut model, mut rng) = (Model::new(), Rng::new(seed));
+        let mut model = Model::new();
+        let mut rng = Rng::new(seed);
         disk.set_faults(Faults { full_dirs: 400_000, ..disk.faults() });
         for _ in 0..200 {
             let frames = model.new_frames(&mut rng, 1);

@@ -128,7 +128,8 @@ fn damage_on_a_full_disk_is_detected() {
 #[test]
 fn confirmation_is_written_once_and_only_for_its_generation() {
     let mut server = Server::new();
-    let (generation, batch) = (server.storage.log.generation(), server.storage.log.durable_batch());
+    let generation = server.storage.log.generation();
+    let batch = server.storage.log.durable_batch();
     server.confirm();
     let operations = server.disk.operations();
     server.confirm();

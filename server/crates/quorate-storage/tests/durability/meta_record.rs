@@ -15,7 +15,8 @@ fn interrupted_start_keeps_durable_promise() {
     let disk = SimDisk::new(1, Faults { torn: CERTAIN, ..Faults::default() });
     let (mut storage, _) = initialized(&disk);
     let promise = |epoch| Meta { accepted_epoch: Epoch(epoch), ..storage.meta.get().clone() };
-    let (durable, lost) = (promise(5), promise(6));
+    let durable = promise(5);
+    let lost = promise(6);
     storage.meta.write(&durable).unwrap();
     disk.set_faults(Faults { sync_error: CERTAIN, ..disk.faults() });
     storage.meta.write(&lost).unwrap_err();

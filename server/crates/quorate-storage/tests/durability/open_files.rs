@@ -19,7 +19,8 @@ fn set_too_many_files(disk: &SimDisk, too_many_files: u32) {
 fn log_grows_once_a_file_can_be_opened() {
     let disk = SimDisk::new(1, Faults::default());
     let (mut storage, _) = initialized(&disk);
-    let (mut model, mut rng) = (Model::new(), Rng::new(9));
+    let mut model = Model::new();
+    let mut rng = Rng::new(9);
     set_too_many_files(&disk, 1_000_000);
     assert_eq!(storage.log.prepare_spare().unwrap(), Space::Low);
     let error = loop {
@@ -44,7 +45,8 @@ fn log_grows_once_a_file_can_be_opened() {
 fn truncation_opens_no_file_if_spare_is_ready() {
     let disk = SimDisk::new(1, Faults::default());
     let (mut storage, _) = initialized(&disk);
-    let (mut model, mut rng) = (Model::new(), Rng::new(9));
+    let mut model = Model::new();
+    let mut rng = Rng::new(9);
     let segments = || disk.paths().iter().filter(|path| path.ends_with(".qlog")).count();
     while segments() < 5 {
         let frame = model.small_frame(&mut rng);

@@ -175,7 +175,8 @@ impl Run {
             Err(LogError::Full(_)) => {
                 self.totals.full += 1;
                 assert_eq!(self.storage().log.last(), before.last(), "a full disk leaves the log as it was");
-                (self.refused, self.has_failed_batch) = (frames, true);
+                self.refused = frames;
+                self.has_failed_batch = true;
                 self.grow_disk();
             }
             Err(error) => {

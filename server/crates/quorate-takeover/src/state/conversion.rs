@@ -70,7 +70,8 @@ pub(crate) fn check_acl(acl: &Acl) -> Result<(), String> {
     let entries = acl.restricted().unwrap_or_default();
     let is_long = entries.iter().any(|entry| entry.scheme.len() + entry.id.len() > limits::ACL_ID_BYTES_MAX);
     if entries.len() > limits::HIGHEST_ACL_ENTRIES || is_long {
-        let (entries, bytes) = (limits::HIGHEST_ACL_ENTRIES, limits::ACL_ID_BYTES_MAX);
+        let entries = limits::HIGHEST_ACL_ENTRIES;
+        let bytes = limits::ACL_ID_BYTES_MAX;
         return Err(format!("its ACL has more than {entries} entries, or an entry of more than {bytes} bytes"));
     }
     if codec::acl_len(acl) > limits::ACL_BYTES_MAX {

@@ -42,7 +42,8 @@ impl Tree {
             parts.clear();
         }
         parts.retain(|_, (chunk, _)| Arc::strong_count(chunk) > 1);
-        let (mut collected, mut bytes) = (0, 0);
+        let mut collected = 0;
+        let mut bytes = 0;
         for chunk in self.slab[id].children().into_iter().flat_map(|children| &children.chunks) {
             if bytes > CHILD_NAMES_BYTES_MAX {
                 break;

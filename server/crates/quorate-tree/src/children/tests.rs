@@ -72,7 +72,8 @@ fn lists_of_many_chunks_equal_an_ordered_map() {
     };
     let names = Names((0..24_000).map(name).collect());
     let mut order: Vec<_> = (0..24_000u32).map(|i| ZnodeId(i * 7919 % 24_000)).collect();
-    let (mut children, mut model) = (Children::default(), BTreeMap::new());
+    let mut children = Children::default();
+    let mut model = BTreeMap::new();
     for id in &order {
         if model.insert(names.of(*id), *id).is_none() {
             children.insert(*id, names.of(*id), |id| names.of(id));
@@ -117,7 +118,8 @@ proptest! {
         steps in prop::collection::vec((0u32..1500, prop::bool::weighted(0.7)), 0..3000), probe in "[0-9]{0,5}",
     ) {
         let names = Names::up_to(1500);
-        let (mut children, mut model) = (Children::default(), BTreeMap::new());
+        let mut children = Children::default();
+        let mut model = BTreeMap::new();
         let mut old = (children.clone(), model.clone());
         for (step, (id, insert)) in steps.into_iter().enumerate() {
             let id = ZnodeId(id);

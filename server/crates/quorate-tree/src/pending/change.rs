@@ -41,7 +41,8 @@ impl Preparation<'_> {
         state.stat.mzxid = self.zxid;
         state.stat.mtime_ms = self.time_ms;
         state.stat.data_length = data_length;
-        let (stat, acl) = (state.stat, state.acl.clone());
+        let stat = state.stat;
+        let acl = state.acl.clone();
         self.set(path_str, Some(state));
         self.ops.push(TxnOp::SetData { path: String::from(path_str), data: data.cloned(), stat, acl });
         Ok(())

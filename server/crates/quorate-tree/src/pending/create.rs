@@ -45,7 +45,7 @@ impl Preparation<'_> {
         // `/` and the roots of tenants count as their own parents, so creating one fails with `NODE_EXISTS` or
         // `NO_AUTH`.
         let is_root = !create.mode.is_sequential() && self.tree.tenants().is_root(path);
-        let parent = path::parent(path).filter(|_| !is_root).unwrap_or(path);
+        let parent = if is_root { path } else { path::parent(path).unwrap_or(path) };
         if self.znode(parent).is_none() {
             match (create.parents, create.kind) {
                 (true, RequestKind::Single | RequestKind::DeleteTree) => self.create_ancestors(parent, &acl)?,
@@ -69,7 +69,7 @@ impl Preparation<'_> {
         let Some(TxnOp::Create { path, parent_creations, copied_creations, .. }) = self.ops.last_mut() else {
             unreachable!("the create has added its operation");
         };
-        let next = sequence_number(path).filter(|_| is_numbered).map_or(0, |number| number + 1);
+        let next = if is_numbered { sequence_number(path).map_or(0, |number| number + 1) } else { 0 };
         // Earlier releases can read the txn unless a counter is raised.
         *copied_creations = (is_emptied || next > *parent_creations).then_some(is_emptied.into());
         *parent_creations = next.max(*parent_creations);
@@ -140,7 +140,8 @@ impl Preparation<'_> {
         parent.stat.num_children += 1;
         parent.stat.pzxid = self.zxid;
         parent.stat.cversion = znode::cversion(parent.creations, parent.stat.num_children);
-        let (parent_creations, parent_acl) = (parent.creations, parent.acl.clone());
+        let parent_creations = parent.creations;
+        let parent_acl = parent.acl.clone();
         self.set(parent_path, Some(parent));
         self.ops.push(TxnOp::Create { path, data, acl, kind, parent_creations, parent_acl, copied_creations: None });
         Ok(())

@@ -22,11 +22,15 @@ impl Pending {
     /// # Errors
     /// If `asker` asks about another caller, and may not read the ACLs that decide.
     pub fn explain(&self, tree: &Tree, query: &ExplanationQuery, asker: &Caller) -> Result<Vec<Verdict>, Error> {
-        let (caller, at) = (query.other.as_deref().unwrap_or(asker), query.path.as_str());
+        let caller = query.other.as_deref().unwrap_or(asker);
+        let at = query.path.as_str();
         let nearest =
             core::iter::successors(Some(at), |path| path::parent(path)).find(|path| tree.lookup(path).is_some());
         let nearest = nearest.expect("the root is never missing");
-        let parent = path::parent(at).filter(|_| nearest == at && !tree.tenants().is_root(at)).unwrap_or(nearest);
+        let parent = match path::parent(at) {
+            Some(parent) if nearest == at && !tree.tenants().is_root(at) => parent,
+            _ => nearest,
+        };
         if query.other.is_some() {
             tree.check_tenant(at, asker)?;
             for deciding in [nearest, parent].into_iter().filter_map(|path| Path::new(path).ok()) {
@@ -38,7 +42,8 @@ impl Pending {
             entries.retain(|entry| entry.perms.intersects(needed));
             Verdict { action, outcome: tried.map(|()| Permit { path: deciding.into(), entries }) }
         };
-        let (path, precondition) = (|| query.path.clone(), Precondition::None);
+        let path = || query.path.clone();
+        let precondition = Precondition::None;
         let write = |op| self.try_write(tree, &op, caller);
         let create =
             |path, mode| write(WriteOp::Create { path, data: None, acl: Acl::default_entries(), mode, parents: true });
@@ -63,8 +68,12 @@ impl Pending {
 
     fn try_write(&self, tree: &Tree, op: &WriteOp, caller: &Caller) -> Result<(), Error> {
         check_scope(&op.clone().into(), caller)?;
-        let (overlay, session, policy) = (&mut Overlay::new(tree.hash_seed), SessionId::NONE, self.policy);
-        let (zxid, time_ms, ops) = (tree.applied(), tree.last_time_ms(), Default::default());
+        let overlay = &mut Overlay::new(tree.hash_seed);
+        let session = SessionId::NONE;
+        let policy = self.policy;
+        let zxid = tree.applied();
+        let time_ms = tree.last_time_ms();
+        let ops = Default::default();
         Preparation { overlay, tree, caller, session, zxid, time_ms, policy, ops, quota_visits: 0 }
             .write(op, RequestKind::Single)
     }

@@ -72,7 +72,10 @@ impl Pending {
         else {
             return Ok(());
         };
-        let Some(tenant) = tree.tenants().get(name).filter(|_| txn.session.is_some()) else { return Ok(()) };
+        if !txn.session.is_some() {
+            return Ok(());
+        }
+        let Some(tenant) = tree.tenants().get(name) else { return Ok(()) };
         let only_deletes = ops.iter().all(|op| matches!(op, TxnOp::Delete { .. } | TxnOp::Check));
         let extra = if only_deletes { SPARE_RESULT_BYTES } else { 0 };
         if tree.sessions.result_bytes_of(tenant.id) <= SPARE_RESULT_BYTES + extra {

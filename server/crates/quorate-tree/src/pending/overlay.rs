@@ -83,8 +83,10 @@ pub(super) struct Overlay {
 impl Overlay {
     pub(super) fn new(hash_seed: u64) -> Overlay {
         let hasher = FixedState::with_seed(hash_seed);
-        let (znodes, sessions) = (HashMap::with_hasher(hasher.clone()), HashMap::with_hasher(hasher));
-        let (overhead, acls) = (PendingSums::new(hash_seed), PendingSums::new(hash_seed));
+        let znodes = HashMap::with_hasher(hasher.clone());
+        let sessions = HashMap::with_hasher(hasher);
+        let overhead = PendingSums::new(hash_seed);
+        let acls = PendingSums::new(hash_seed);
         Overlay { znodes, sessions, usage: PendingSums::new(hash_seed), overhead, acls, undo: Vec::new() }
     }
 
@@ -135,8 +137,12 @@ impl Overlay {
             if let Some(root) = root
                 && before.as_ref().map(|before| &before.acl) != state.as_ref().map(|state| &state.acl)
             {
-                before.iter().for_each(|before| self.count_overhead(zxid, tree, root, path, before, -1));
-                state.iter().for_each(|state| self.count_overhead(zxid, tree, root, path, state, 1));
+                if let Some(before) = &before {
+                    self.count_overhead(zxid, tree, root, path, before, -1);
+                }
+                if let Some(state) = &state {
+                    self.count_overhead(zxid, tree, root, path, state, 1);
+                }
             }
             let change = ZnodeState::usage(state.as_ref()) - ZnodeState::usage(before.as_ref());
             if change != Usage::default() {
@@ -162,7 +168,9 @@ impl Overlay {
         // If the root of the tenant has a quota, `quotas` contains the root already.
         let tenant = tree.tenants.owner_with_root(path).map(|(root, _)| root);
         let tenant = tenant.filter(|root| !tree.quotas.contains(root));
-        quotas.chain(tenant).for_each(|top| self.usage.add(zxid, Arc::clone(top), change));
+        for top in quotas.chain(tenant) {
+            self.usage.add(zxid, Arc::clone(top), change);
+        }
     }
 
     /// The change of a subtree's usage by pending txns. `top` has a quota, or is the root of a tenant.
@@ -321,7 +329,9 @@ impl Overlay {
                 Undo::Session { id, zxid, is_open, tenant, ephemerals, created } => {
                     let session = self.sessions.get_mut(&id).expect("a changed session is in the overlay");
                     session.created.truncate(created);
-                    (session.zxid, session.is_open, session.tenant) = (zxid, is_open, tenant);
+                    session.zxid = zxid;
+                    session.is_open = is_open;
+                    session.tenant = tenant;
                     session.ephemerals = ephemerals;
                 }
             }
@@ -333,7 +343,8 @@ impl Overlay {
         self.usage.set_savepoint();
         self.overhead.set_savepoint();
         self.acls.set_savepoint();
-        let (mut paths, mut sessions) = (SmallVec::new(), SmallVec::new());
+        let mut paths = SmallVec::new();
+        let mut sessions = SmallVec::new();
         for undo in self.undo.drain(..) {
             match undo {
                 Undo::Znode(path, _) => paths.push(path),
@@ -391,7 +402,9 @@ mod tests {
 
     #[test]
     fn busy_session_keeps_only_paths_of_pending_txns() {
-        let (tree, mut overlay, id) = (Tree::new(1), Overlay::new(1), SessionId(1));
+        let tree = Tree::new(1);
+        let mut overlay = Overlay::new(1);
+        let id = SessionId(1);
         overlay.open_session(Zxid(1), id, TenantId::NONE);
         let kind = NodeKind::Ephemeral(id);
         for (zxid, path) in [(Zxid(2), "/a"), (Zxid(3), "/b"), (Zxid(4), "/c")] {

@@ -104,9 +104,10 @@ impl<'a> Preparation<'a> {
     /// quotas cover the znode, only the nearest is checked.
     pub(super) fn check_quota(&self, path: &str, change: Usage) -> Result<(), Error> {
         self.check_tenant_limits(path, change)?;
-        let Some((top, quota)) = self.tree.quotas.covering(path).next().filter(|_| self.policy.enforces_quotas) else {
+        if !self.policy.enforces_quotas {
             return Ok(());
-        };
+        }
+        let Some((top, quota)) = self.tree.quotas.covering(path).next() else { return Ok(()) };
         let Some(limit) = quota.hard.exceeded_by(quota.usage + self.overlay.usage(top) + change, change) else {
             return Ok(());
         };
@@ -230,8 +231,10 @@ impl Preparation<'_> {
 
     /// Binds the session to the caller's tenant.
     pub(super) fn bind_session(&mut self) -> Result<Decision, Error> {
-        let (id, tenant) = (self.session, self.tree.tenant_of(self.caller).unwrap_or_default());
-        let Some(session) = self.tree.session(id).filter(|_| tenant.is_some()) else {
+        let id = self.session;
+        let tenant = self.tree.tenant_of(self.caller).unwrap_or_default();
+        let session = if tenant.is_some() { self.tree.session(id) } else { None };
+        let Some(session) = session else {
             return Err(Error::new(Code::BadArguments, "only a caller with a tenant can bind an open session"));
         };
         let timeout_ms = session.timeout_ms;

@@ -33,7 +33,8 @@ impl Preparation<'_> {
             let detail = "a multi cannot protect a znode that has children: set this ACL in a request of its own";
             return Err(Error::at(Code::BadArguments, top, detail));
         }
-        let (full, read_only) = (for_descendants(acl, Perms::ALL), for_descendants(acl, Perms::READ));
+        let full = for_descendants(acl, Perms::ALL);
+        let read_only = for_descendants(acl, Perms::READ);
         let remedy = "use `quorate protect` or the console, which take several txns";
         let mut paths = self.subtree_paths(top, DELETE_TREE_MAX as usize, remedy)?;
         paths.sort_unstable();
@@ -72,6 +73,8 @@ fn for_descendants(acl: &Acl, perms: Perms) -> Acl {
     }
     let mut entries: Vec<AclEntry> = acl.entries();
     entries.retain(|entry| !SubtreeEntry::Protected.is(entry));
-    entries.iter_mut().for_each(|entry| entry.perms = entry.perms.intersection(perms));
+    for entry in &mut entries {
+        entry.perms = entry.perms.intersection(perms);
+    }
     Acl::new(entries)
 }

@@ -37,7 +37,7 @@ impl Preparation<'_> {
             return Ok(());
         };
         let is_managed = || self.overlay.is_protected(self.tree, reserved::QUOTA);
-        let of_parent = || Some(below).filter(|_| change == QuotaChange::Acl && !is_managed());
+        let of_parent = || (change == QuotaChange::Acl && !is_managed()).then_some(below);
         let Some(top) = quotas::target_of(path).or_else(of_parent) else { return Ok(()) };
         let caller = self.caller;
         let is_operator = caller.scopes.contains(Scopes::CLUSTER_ADMIN);
@@ -93,7 +93,8 @@ impl Preparation<'_> {
             }
             changed.extend(self.tree.lookup(path));
         }
-        let (mut unvisited, mut seen) = (Vec::from_iter(self.tree.lookup(top)), BTreeSet::new());
+        let mut unvisited = Vec::from_iter(self.tree.lookup(top));
+        let mut seen = BTreeSet::new();
         while let Some(id) = unvisited.pop() {
             let znode = &self.tree.slab[id];
             let counts = !znode.kind().owner().is_some() && !changed.contains(&id);

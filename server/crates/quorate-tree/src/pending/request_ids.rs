@@ -84,7 +84,8 @@ impl PendingRequestIds {
         let RequestId { sequence, acknowledged_through, .. } = fingerprint.id;
         self.pending.insert((key, sequence), PendingRequest { zxid, operation: fingerprint.operation });
         let (through, last) = self.acknowledged.entry(key).or_default();
-        (*through, *last) = (acknowledged_through.max(*through), zxid);
+        *through = acknowledged_through.max(*through);
+        *last = zxid;
         (key, sequence)
     }
 
@@ -115,7 +116,10 @@ pub(super) fn check_doubt(
     fingerprint: &RequestFingerprint,
     txn_bytes_max: usize,
 ) -> Result<(), Error> {
-    let Some(since_ms) = request.in_doubt_since_ms.filter(|_| !request.session.is_some()) else { return Ok(()) };
+    let Some(since_ms) = request.in_doubt_since_ms else { return Ok(()) };
+    if request.session.is_some() {
+        return Ok(());
+    }
     if !tree.results.may_have_evicted(fingerprint, since_ms.saturating_sub(CLOCK_SKEW_MAX_MS), txn_bytes_max) {
         return Ok(());
     }
@@ -158,7 +162,9 @@ fn operation_hash(op: &Update) -> u64 {
         Update::Multi(ops) => {
             out.put_u8(2);
             out.put_u32_le(ops.len() as u32);
-            ops.iter().for_each(|op| put_write(&mut out, op));
+            for op in ops {
+                put_write(&mut out, op);
+            }
         }
         Update::DeleteTree { path, max } => {
             out.put_u8(3);

@@ -35,13 +35,14 @@ impl Pending {
 impl Preparation<'_> {
     /// Prepares the next txn of a restore into a tenant. `crate::restore::tenant` lists these txns in their order.
     fn restore_tenant(mut self, id: Zxid, target: &RestoreTarget) -> Result<Decision, Error> {
-        let (tree, root) = (self.tree, target.tenant.root());
+        let tree = self.tree;
+        let root = target.tenant.root();
         let record = tree.suspended_tenant(&target.tenant)?;
         if !tree.is_id_of_restore(record.id) {
             tree.check_source(target, self.policy.limits.path_bytes)?;
             // Of two tenants with the same id, one came from a backup, and has had no sessions since. The leader takes
             // this tenant for that one, so the sessions stay open.
-            let session = self.open_session_of(record.id).filter(|_| !tree.tenants().is_shared(record.id));
+            let session = if tree.tenants().is_shared(record.id) { None } else { self.open_session_of(record.id) };
             if let Some(session) = session {
                 self.session = session;
                 return Ok(Decision::Body(self.close_session()));
@@ -58,7 +59,8 @@ impl Preparation<'_> {
         }
         let next = tree.next_copy(target);
         self.overlay.add_usage(self.zxid, tree, root, next.usage);
-        let (znodes, is_last) = (next.znodes, next.is_last);
+        let znodes = next.znodes;
+        let is_last = next.is_last;
         Ok(Decision::Body(TxnBody::RestoreTenant(TenantRestore::Copy { id, znodes, is_last })))
     }
 

@@ -39,7 +39,9 @@ impl Preparation<'_> {
         paths.sort_unstable();
         paths.dedup();
         self.overlay.reserve(paths.len());
-        let (mut deleted, mut bytes, mut count) = (Some(Vec::new()), 0, 0);
+        let mut deleted = Some(Vec::new());
+        let mut bytes = 0;
+        let mut count = 0;
         // Siblings are usually adjacent, so their parent is updated once for all of them.
         let mut parent: Option<(String, ZnodeState)> = None;
         for path in paths {
@@ -55,7 +57,9 @@ impl Preparation<'_> {
             let removed: Deleted = self.remove_from_parent(&path, state, parent);
             count += 1;
             bytes += removed.encoded_len();
-            deleted = deleted.filter(|_| bytes <= DELETED_BYTES_MAX);
+            if bytes > DELETED_BYTES_MAX {
+                deleted = None;
+            }
             if let Some(deleted) = &mut deleted {
                 deleted.push(removed);
             }

@@ -35,7 +35,8 @@ impl<K: Clone + Eq + Hash, V: Copy + Default + Add<Output = V> + Sub<Output = V>
 
     pub(super) fn add(&mut self, zxid: Zxid, key: K, change: V) {
         let (sum, count) = self.sums.entry(key.clone()).or_default();
-        (*sum, *count) = (*sum + change, *count + 1);
+        *sum = *sum + change;
+        *count += 1;
         self.changes.push_back((zxid, key, change));
         self.new += 1;
     }
@@ -65,7 +66,8 @@ impl<K: Clone + Eq + Hash, V: Copy + Default + Add<Output = V> + Sub<Output = V>
 
     fn subtract(&mut self, key: &K, change: V) {
         let (sum, count) = self.sums.get_mut(key).expect("a change is part of a sum");
-        (*sum, *count) = (*sum - change, *count - 1);
+        *sum = *sum - change;
+        *count -= 1;
         if *count == 0 {
             self.sums.remove(key);
         }

@@ -117,7 +117,8 @@ impl Tree {
         }
         // The decoder's maxima include znodes that are not copied, so a restore can be refused although the copied
         // paths would fit.
-        let (prefix, root) = (prefix_of(from), tenant.root());
+        let prefix = prefix_of(from);
+        let root = tenant.root();
         let bytes = decoder.path_bytes_max() - prefix.len() + root.len();
         if bytes > path_bytes_max {
             let max = path_bytes_max;
@@ -139,8 +140,10 @@ impl Tree {
 
     pub(crate) fn next_copy(&self, target: &RestoreTarget) -> NextCopy {
         let restoring = self.tenant_restore();
-        let (backup, mut walk) = (restoring.decoder.tree(), restoring.position(target));
-        let (mut next, mut bytes) = (NextCopy::default(), 0);
+        let backup = restoring.decoder.tree();
+        let mut walk = restoring.position(target);
+        let mut next = NextCopy::default();
+        let mut bytes = 0;
         while let Some(visit) = backup.visit_next(&mut walk) {
             if next.znodes >= COPIED_PER_TXN || bytes >= COPIED_BYTES_PER_TXN {
                 return next;
@@ -186,7 +189,8 @@ impl Tree {
 
     fn copy_znodes(&mut self, zxid: Zxid, restoring: &mut ActiveRestore, znodes: u32) {
         let target = restoring.target.as_ref().expect("the first chunk has set the target");
-        let (backup, mut walk) = (restoring.decoder.tree(), restoring.position(target));
+        let backup = restoring.decoder.tree();
+        let mut walk = restoring.position(target);
         for _ in 0..znodes {
             let visit = backup.visit_next(&mut walk);
             let visit = visit.unwrap_or_else(|| panic!("{zxid:?} copies more znodes than the backup has"));
@@ -203,16 +207,20 @@ impl Tree {
 
     fn copy_znode(&mut self, zxid: Zxid, path: &str, Visit { znode: saved, acl, depth }: Visit<'_>) {
         let set_stat = |znode: &mut Znode| {
-            (znode.czxid, znode.mzxid) = (zxid, zxid);
-            (znode.ctime_ms, znode.mtime_ms) = (saved.ctime_ms, saved.mtime_ms);
-            (znode.version, znode.aversion) = (saved.version, saved.aversion);
+            znode.czxid = zxid;
+            znode.mzxid = zxid;
+            znode.ctime_ms = saved.ctime_ms;
+            znode.mtime_ms = saved.mtime_ms;
+            znode.version = saved.version;
+            znode.aversion = saved.aversion;
             znode.set_creations_and_pzxid(saved.creations(), zxid);
         };
         if depth == 0 {
             let root = self.lookup(path).unwrap_or_else(|| panic!("the tenant's root {path} does not exist"));
             return self.replace_znode(root, path, saved.data(), acl, set_stat);
         }
-        let (parent_path, name) = (path::parent(path).unwrap_or("/"), path::name(path));
+        let parent_path = path::parent(path).unwrap_or("/");
+        let name = path::name(path);
         let parent = self.lookup(parent_path);
         let parent = parent.unwrap_or_else(|| panic!("the parent of the restored {path} does not exist"));
         if self.slab[parent].pzxid() != zxid {
@@ -221,8 +229,11 @@ impl Tree {
                 tree.slab[parent].set_creations_and_pzxid(creations, zxid);
             });
         }
-        let (data, kind, time_ms) = (saved.data(), saved.kind(), saved.ctime_ms);
-        let (acl, last_view) = (self.acls.acquire(acl), self.views.last_view());
+        let data = saved.data();
+        let kind = saved.kind();
+        let time_ms = saved.ctime_ms;
+        let acl = self.acls.acquire(acl);
+        let last_view = self.views.last_view();
         let mut znode = Znode::new(&NewZnode { parent, name, data, kind, acl, zxid, time_ms, last_view }, &self.values);
         set_stat(&mut znode);
         self.insert_znode(path, znode);

@@ -98,8 +98,11 @@ impl SnapshotDecoder {
         self.check()?;
         let header = self.header.ok_or(SnapshotError::Incomplete)?;
         let mut tree = self.tree;
-        self.acls.into_iter().for_each(|acl| tree.acls.release(acl));
-        (tree.applied, tree.last_time_ms) = (header.zxid, header.last_time_ms);
+        for acl in self.acls {
+            tree.acls.release(acl);
+        }
+        tree.applied = header.zxid;
+        tree.last_time_ms = header.last_time_ms;
         tree.load_quotas();
         tree.load_tenants();
         tree.results.estimate_times(header.last_time_ms);
@@ -111,11 +114,13 @@ impl SnapshotDecoder {
         if self.last_kind != Some(Kind::End) || !self.partial_record.is_empty() {
             return Err(SnapshotError::Incomplete);
         }
-        let (header, tree) = (self.header.ok_or(SnapshotError::Incomplete)?, &self.tree);
+        let header = self.header.ok_or(SnapshotError::Incomplete)?;
+        let tree = &self.tree;
         check_count("znodes", header.znodes, tree.znode_count())?;
         check_count("sessions", header.sessions, tree.session_count())?;
         check_count("results", header.results, tree.result_count())?;
-        let (expected, found) = (header.digest, tree.digest());
+        let expected = header.digest;
+        let found = tree.digest();
         if expected != found {
             return Err(SnapshotError::WrongDigest { expected, found });
         }
@@ -266,7 +271,9 @@ impl SnapshotDecoder {
         let parent = match (self.open.last(), depth) {
             (None, 0) if self.tree.znode_count() == 0 && name.is_empty() => ZnodeId::ROOT,
             (Some(parent), 1..) if self.open.len() == depth => {
-                let (parent_id, last_child, path_len) = (parent.id, parent.last_child, parent.path_len);
+                let parent_id = parent.id;
+                let last_child = parent.last_child;
+                let path_len = parent.path_len;
                 let is_sorted = last_child.is_none_or(|last| self.tree.slab[last].name() < record.name);
                 if !is_sorted || name.contains('/') || matches!(name, "" | "." | "..") {
                     return Err(SnapshotError::Invalid("invalid or unsorted znode name"));
@@ -312,7 +319,8 @@ impl SnapshotDecoder {
         if owner.is_some() && (self.tree.session(owner).is_none() || record.num_children > 0) {
             return Err(SnapshotError::Invalid("ephemeral without its session, or with children"));
         }
-        let (zxid, time_ms) = (record.czxid, record.ctime_ms);
+        let zxid = record.czxid;
+        let time_ms = record.ctime_ms;
         self.tree.acls.add_reference(acl);
         let new = NewZnode { parent, name, data: record.data, kind, acl, zxid, time_ms, last_view: 0 };
         let mut znode = Znode::new(&new, &self.tree.values);

@@ -147,7 +147,7 @@ impl ExcerptDecoder {
         self.needed.insert(record.acl);
         self.lacks_acl |= !self.acls.contains_key(&record.acl);
         let acl = self.acls.get(&record.acl).unwrap_or(&self.acls[&0]);
-        let data = record.data.filter(|_| part != Part::Name);
+        let data = if part != Part::Name { record.data } else { None };
         self.excerpt.open_session_once(kind.owner());
         let tree = &mut self.excerpt.tree;
         if let Some(reserved) = tree.lookup(path) {

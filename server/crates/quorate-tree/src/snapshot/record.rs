@@ -157,7 +157,9 @@ pub(super) fn put_session(out: &mut Vec<u8>, session: &Session) {
 }
 
 pub(super) fn read_session(fields: &mut Fields<'_>) -> Result<Session, SnapshotError> {
-    let (id, timeout_ms, secret) = (SessionId(fields.u64()?), fields.u32()?, SessionSecret(fields.array()?));
+    let id = SessionId(fields.u64()?);
+    let timeout_ms = fields.u32()?;
+    let secret = SessionSecret(fields.array()?);
     // Only sessions of tenants have this field.
     let tenant = if fields.0.is_empty() { TenantId::NONE } else { TenantId(Zxid(fields.u64()?)) };
     Ok(Session { id, timeout_ms, secret, ephemerals: 0, tenant })
@@ -183,7 +185,9 @@ pub(super) fn put_result(out: &mut Vec<u8>, result: &StoredResult) {
 }
 
 pub(super) fn read_result(fields: &mut Fields<'_>) -> Result<StoredResult, SnapshotError> {
-    let (sequence, zxid, operation) = (fields.u64()?, Zxid(fields.u64()?), fields.u64()?);
+    let sequence = fields.u64()?;
+    let zxid = Zxid(fields.u64()?);
+    let operation = fields.u64()?;
     Ok(StoredResult { sequence, zxid, operation, reply: fields.rest().into() })
 }
 

@@ -29,7 +29,7 @@ impl Entry {
     /// Identifies this entry among those of the present registry and of the backup. For a revocation, the path is not
     /// enough: different revocations can have the same path.
     fn key(&self) -> (&str, Option<&[u8]>) {
-        (self.path.as_str(), self.data.as_deref().filter(|_| self.is_revocation()))
+        (self.path.as_str(), if self.is_revocation() { self.data.as_deref() } else { None })
     }
 
     /// Changes the state of a tenant, if this is its record and it has the state `from`.
@@ -44,7 +44,8 @@ impl Entry {
 impl Tree {
     /// Replaces the registry in this restored state. `replaced` is the state before the restore.
     pub(crate) fn keep_registry(&mut self, replaced: &Tree, context: Context) {
-        let (mut present, mut restored) = (replaced.registry(), self.registry());
+        let mut present = replaced.registry();
+        let mut restored = self.registry();
         if present.is_empty() && self.tenants.is_empty() {
             return;
         }
@@ -60,11 +61,15 @@ impl Tree {
         }
         let known: BTreeSet<_> = present.iter().map(Entry::key).collect();
         restored.retain(|entry| !known.contains(&entry.key()));
-        restored.iter_mut().for_each(|entry| entry.replace_state(TenantState::Active, TenantState::Suspended));
+        for entry in &mut restored {
+            entry.replace_state(TenantState::Active, TenantState::Suspended);
+        }
         let mut entries: Vec<&Entry> = present.iter().chain(&restored).collect();
         // Parents first.
         entries.sort_by(|a, b| a.path.cmp(&b.path));
-        entries.into_iter().for_each(|entry| self.restore_znode(context, entry));
+        for entry in entries {
+            self.restore_znode(context, entry);
+        }
         self.create_missing_roots(context);
     }
 
@@ -75,7 +80,8 @@ impl Tree {
         for root in roots {
             for missing in [TENANTS, &root] {
                 if self.lookup(missing).is_none() {
-                    let (path, kind) = (String::from(missing), NodeKind::Persistent);
+                    let path = String::from(missing);
+                    let kind = NodeKind::Persistent;
                     self.restore_znode(context, &Entry { path, data: None, acl: Acl::OPEN, kind });
                 }
             }
@@ -89,7 +95,9 @@ impl Tree {
         while let Some(path) = paths.pop() {
             let Some(id) = self.lookup(&path) else { continue };
             paths.extend(self.names_below(&path).iter().map(|name| path::join(&path, name)));
-            let (data, acl, kind) = (self.slab[id].read_data(), self.acl_of(id).clone(), self.slab[id].kind());
+            let data = self.slab[id].read_data();
+            let acl = self.acl_of(id).clone();
+            let kind = self.slab[id].kind();
             entries.push(Entry { path, data, acl, kind });
         }
         entries

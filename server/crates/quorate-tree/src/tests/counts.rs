@@ -27,7 +27,8 @@ fn count_does_not_depend_on_the_slice_size() {
         let read = ensemble.read(&ReadOp::CountDescendants { path: path.clone() });
         let Ok(Reply::Count(expected)) = read else { panic!("{read:?}") };
         for slice in [1, 2, 3, 7, 1000] {
-            let (tree, mut slices) = (&mut ensemble.leader, 1);
+            let tree = &mut ensemble.leader;
+            let mut slices = 1;
             let mut count = tree.begin_count(&path, &ensemble.caller).unwrap();
             let found = loop {
                 if let Some(found) = tree.continue_count(&mut count, slice) {

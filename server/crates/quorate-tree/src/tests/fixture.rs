@@ -265,7 +265,8 @@ pub(crate) fn create_with_acl(path: &str, acl: Vec<AclEntry>) -> WriteOp {
 }
 
 pub(crate) fn create_quota(top: &str, limits: &str) -> WriteOp {
-    let (path, data) = (to_path(&alloc::format!("/zookeeper/quota{top}/zookeeper_limits")), limits.as_bytes());
+    let path = to_path(&alloc::format!("/zookeeper/quota{top}/zookeeper_limits"));
+    let data = limits.as_bytes();
     let data = Some(Bytes::copy_from_slice(data));
     WriteOp::Create { path, data, acl: open_acl(), mode: CreateMode::Persistent, parents: true }
 }

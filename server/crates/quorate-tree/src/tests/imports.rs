@@ -81,7 +81,9 @@ fn digest(import: &Import) -> u128 {
 #[test]
 fn invalid_items_are_skipped() {
     let mut import = Import::new(1, Zxid(9), 10);
-    let (a, below, session) = (to_path("/a"), to_path("/a/b"), SessionId(7));
+    let a = to_path("/a");
+    let below = to_path("/a/b");
+    let session = SessionId(7);
     let persistent = NodeKind::Persistent;
     assert_eq!(import.add_znode(&znode(&below, persistent)), Err(ImportError::Parent));
     assert_eq!(import.add_znode(&znode(&a, NodeKind::Ephemeral(session))), Err(ImportError::Owner(session)));

@@ -50,7 +50,9 @@ fn later_operations_see_the_effects_of_earlier_ones() {
 fn a_failed_multi_changes_nothing_and_uses_no_sequence_number() {
     let mut ensemble = TestEnsemble::new();
     ensemble.must(create("/q"));
-    let (before, digest, last) = (ensemble.stat("/q"), ensemble.leader.digest(), ensemble.last);
+    let before = ensemble.stat("/q");
+    let digest = ensemble.leader.digest();
+    let last = ensemble.last;
     let sequential = create_as("/q/x", CreateMode::PersistentSequential);
     let ops = vec![create("/m"), sequential.clone(), set("/nope", "x"), delete("/m")];
     let not_applied = Some(Code::NotApplied);

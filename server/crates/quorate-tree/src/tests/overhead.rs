@@ -94,8 +94,8 @@ fn everything_that_a_tenant_stores_is_limited() {
         let mut ensemble = setup(only_bytes(MIB));
         let error = fill(&mut ensemble, request);
         assert!(error.code() == Code::QuotaExceeded && error.detail().contains(remedy), "{remedy}: {error}");
-        let (TenantOverhead { bytes, limit }, memory) =
-            (overhead(&ensemble.leader), ensemble.leader.memory_in_use() as u64);
+        let TenantOverhead { bytes, limit } = overhead(&ensemble.leader);
+        let memory = ensemble.leader.memory_in_use() as u64;
         assert!((4 * MIB - 100_000..=limit.unwrap()).contains(&bytes), "{remedy}: {bytes} of {limit:?}");
         assert!((MIB..mib_max * MIB).contains(&memory), "{remedy}: {memory}");
     }
@@ -108,7 +108,8 @@ fn ordinary_znodes_fit_up_to_the_other_limits() {
         |number| create_with_acl(&format!("{ROOT}/{number:0300}"), acl(0, 10, 100)),
         |number| create_with_acl(&format!("{ROOT}/{number:040}"), acl(number, 1, 60)),
         |number| {
-            let (path, mode) = (to_path(&format!("{ROOT}/{number:0150}")), CreateMode::Ttl { ttl_ms: 1_000 });
+            let path = to_path(&format!("{ROOT}/{number:0150}"));
+            let mode = CreateMode::Ttl { ttl_ms: 1_000 };
             WriteOp::Create { path, data: Some("x".into()), acl: open_acl(), mode, parents: false }
         },
     ];
@@ -125,7 +126,8 @@ fn tenant_above_the_limit_can_work_its_way_down() {
         ensemble.must(create(&long_path(number)));
     }
     ensemble.must(create_with_acl("/tenants/a/acl", acl(0, 5, 100)));
-    let (name, limits) = (tenant(), Some(only_bytes(MIB).into()));
+    let name = tenant();
+    let limits = Some(only_bytes(MIB).into());
     ensemble.run(&Update::Tenant(TenantChange::Update { name, limits, suspended: None, if_mzxid: None })).unwrap();
     assert_eq!(code(ensemble.write(create("/tenants/a/new"))), Some(Code::QuotaExceeded));
     ensemble.must(set(&long_path(0), "more data"));
@@ -160,7 +162,8 @@ fn stored_results_of_sessions_are_limited() {
     assert!(error.code() == Code::QuotaExceeded && error.detail().contains("acknowledge"), "{error}");
     assert!((4 * MIB..5 * MIB).contains(&overhead(&ensemble.leader).bytes));
 
-    (ensemble.session, ensemble.request_id) = (first, id(11, 0));
+    ensemble.session = first;
+    ensemble.request_id = id(11, 0);
     ensemble.must(delete("/tenants/a/y"));
     ensemble.request_id = id(12, 1);
     assert!(matches!(ensemble.prepare(&sets), Prepared::Txn(_)), "it frees as much as it needs");
@@ -183,7 +186,8 @@ proptest! {
         let empty = overhead(&ensemble.leader);
         ensemble.open_session();
         for (sequence, (kind, name, variant)) in (1..).zip(steps) {
-            let (path, acl) = (format!("{ROOT}/{}", "n".repeat(name + 1)), acl(0, variant, 9));
+            let path = format!("{ROOT}/{}", "n".repeat(name + 1));
+            let acl = acl(0, variant, 9);
             let op = match kind {
                 0 | 1 => Update::Write(create_with_acl(&path, acl)),
                 2 => Update::Write(create_as(&path, CreateMode::Ephemeral)),

@@ -206,7 +206,8 @@ fn digest_from_scratch(tree: &Tree) -> u128 {
     }
     let mut open = vec![(crate::znode::ZnodeId::ROOT, "/".to_string())];
     while let Some((id, path)) = open.pop() {
-        let (znode, path_hash) = (&tree.slab[id], crate::digest::PathHash::of(&path));
+        let znode = &tree.slab[id];
+        let path_hash = crate::digest::PathHash::of(&path);
         digest.add(crate::digest::stat_term(path_hash, znode, tree.acls.content_hash(znode.acl)));
         digest.add(crate::digest::data_term(path_hash, znode));
         for child in znode.children().into_iter().flat_map(|children| children.iter()) {
@@ -304,7 +305,8 @@ proptest! {
     /// Pending txns must have the same effect on later requests as applied txns.
     #[test]
     fn pipelined_requests_get_the_same_result_as_sequential_ones(history in any_history(100)) {
-        let (mut pipelined, mut sequential) = (TestEnsemble::new(), TestEnsemble::new());
+        let mut pipelined = TestEnsemble::new();
+        let mut sequential = TestEnsemble::new();
         let requests = history.iter().filter(|step| {
             // These steps depend on the applied state.
             !matches!(step, Step::ApplyOne | Step::ApplyAll | Step::Expire | Step::SwitchSession(_))
@@ -401,7 +403,8 @@ proptest! {
         ensemble.apply_all();
         let view = ensemble.leader.open_view();
         let mut walk = ensemble.leader.walk(view, "/").unwrap();
-        let (mut shown, mut steps) = (Vec::new(), later.iter());
+        let mut shown = Vec::new();
+        let mut steps = later.iter();
         while let Some(item) = ensemble.leader.walk_next(&mut walk) {
             if skipped[shown.len() % skipped.len()] {
                 walk.skip_below();
@@ -413,7 +416,8 @@ proptest! {
                 ensemble.run_step(step);
             }
         }
-        let (mut expected, mut hidden) = (Vec::new(), None::<String>);
+        let mut expected = Vec::new();
+        let mut hidden = None::<String>;
         for item in walk_all(&ensemble.leader, view, "/") {
             if hidden.as_ref().is_some_and(|hidden| quorate_types::path::is_at_or_below(&item.path, hidden)) {
                 continue;
@@ -434,7 +438,8 @@ proptest! {
             ensemble.run_step(step);
         }
         ensemble.apply_all();
-        let (digest, zxid) = (ensemble.leader.digest(), ensemble.leader.applied());
+        let digest = ensemble.leader.digest();
+        let zxid = ensemble.leader.applied();
         let expected = content(&mut ensemble.leader);
         let mut encoder = SnapshotEncoder::new(&mut ensemble.leader);
         let mut decoder = SnapshotDecoder::new(9);
@@ -476,9 +481,11 @@ proptest! {
         for name in &names {
             ensemble.must(create(&format!("/p/{name}")));
         }
-        let (mut seen, mut from) = (Vec::new(), after.clone());
+        let mut seen = Vec::new();
+        let mut from = after.clone();
         loop {
-            let (path, after) = (to_path("/p"), from.clone());
+            let path = to_path("/p");
+            let after = from.clone();
             let op = ReadOp::Children { path, after, limit, with_stat: false, with_data: false };
             let Ok(Reply::Children { children, more, .. }) = ensemble.read(&op) else { panic!() };
             prop_assert!(children.len() <= limit as usize && (!more || children.len() == limit as usize));

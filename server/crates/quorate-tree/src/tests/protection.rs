@@ -24,7 +24,8 @@ fn protect(path: &str, more: &[SubtreeEntry]) -> WriteOp {
 fn protection_of_the_root_spares_tenants_and_reserved_znodes() {
     let mut ensemble = TestEnsemble::new();
     ensemble.caller = Caller::server();
-    let (name, limits) = (TenantName::new("shop").unwrap(), TenantLimits::default().into());
+    let name = TenantName::new("shop").unwrap();
+    let limits = TenantLimits::default().into();
     ensemble.run(&Update::Tenant(TenantChange::Create { name, limits, adopt: false })).unwrap();
     let private = || alloc::vec![entry(Perms::ALL, "jwt", "local/other")];
     for op in [create("/a"), create_with_acl("/tenants/shop/private", private()), protect("/", &[])] {

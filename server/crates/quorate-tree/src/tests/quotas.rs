@@ -168,7 +168,8 @@ fn zookeeper_stats_shows_the_usage() {
             panic!()
         };
         assert_eq!(stat.data_length, length);
-        let (path, after) = (to_path("/zookeeper/quota/a"), String::from("zookeeper_limits"));
+        let path = to_path("/zookeeper/quota/a");
+        let after = String::from("zookeeper_limits");
         let list = ReadOp::Children { path, after, limit: 0, with_stat: false, with_data: true };
         let Ok(Reply::Children { children, .. }) = ensemble.read(&list) else { panic!() };
         assert_eq!(children[0].data, Some(Some(Bytes::copy_from_slice(expected.as_bytes()))));

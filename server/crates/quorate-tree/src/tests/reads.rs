@@ -81,7 +81,8 @@ fn reads_return_data_and_stat() {
 fn access_returns_permissions_and_the_entries_that_grant_them() {
     let mut ensemble = setup();
     let world = entry(Perms::READ, "world", "anyone");
-    let (ann, bob) = (entry(Perms::WRITE, "digest", "ann:p"), entry(Perms::ALL, "digest", "bob:p"));
+    let ann = entry(Perms::WRITE, "digest", "ann:p");
+    let bob = entry(Perms::ALL, "digest", "bob:p");
     ensemble.must(create_with_acl("/r", vec![world.clone(), ann.clone(), bob.clone()]));
     let mut check = |ids: &[&str], perms, entries: &[&AclEntry]| {
         let identity =
@@ -165,7 +166,8 @@ fn pages_are_limited_by_count_and_by_bytes() {
     }
     assert_eq!(names(&ensemble, children_with_data("/a", "")), page(&["b", "c", "d"], true));
     assert_eq!(names(&ensemble, children_with_data("/a", "d")), page(&["e"], false));
-    let (path, after) = (to_path("/a"), String::new());
+    let path = to_path("/a");
+    let after = String::new();
     let with_stat = ReadOp::Children { path, after, limit: 0, with_stat: true, with_data: false };
     assert_eq!(names(&ensemble, with_stat), page(&["b", "c", "d", "e"], false));
 }

@@ -166,7 +166,8 @@ fn callers_without_a_session_share_a_limit() {
     use crate::stored_results::{ClientKey, RequestLookup, StoredResult, StoredResults};
     use quorate_types::Zxid;
     use quorate_types::txn::RequestFingerprint;
-    let (mut results, mut digest) = (StoredResults::default(), Digest::default());
+    let mut results = StoredResults::default();
+    let mut digest = Digest::default();
     let fingerprint = |client| RequestFingerprint {
         id: RequestId { client, sequence: 1, acknowledged_through: 0 },
         caller: 1,
@@ -188,7 +189,8 @@ fn callers_without_a_session_share_a_limit() {
         assert_eq!(matches!(found, RequestLookup::Done(_)), is_known, "{client}: {found:?}");
         assert!(is_known || found == RequestLookup::New, "requests beyond the limit count as new");
     }
-    let (mut loaded, mut loaded_digest) = (StoredResults::default(), Digest::default());
+    let mut loaded = StoredResults::default();
+    let mut loaded_digest = Digest::default();
     for (&key, client) in results.share().iter() {
         loaded.add_client(&mut loaded_digest, key, (**client).clone());
     }
@@ -257,11 +259,13 @@ fn snapshot_hides_no_eviction() {
             let id = RequestId { client, sequence, acknowledged_through: sequence - 1 };
             RequestFingerprint { id, caller, operation: 2 }
         };
-        let (mut live, mut loaded) = (StoredResults::default(), StoredResults::default());
+        let mut live = StoredResults::default();
+        let mut loaded = StoredResults::default();
         live.add_tenant(TENANT);
         for (sequence, bytes) in (1..).zip(sizes) {
             for client in 1..=clients {
-                let (request, zxid) = (request(client, sequence), Zxid(sequence << 32 | client as u64));
+                let request = request(client, sequence);
+                let zxid = Zxid(sequence << 32 | client as u64);
                 let result = StoredResult { sequence, zxid, operation: 2, reply: vec![0xff; *bytes].into() };
                 live.store(&mut Digest::default(), ClientKey::new(SessionId::NONE, &request), &request, result, 5);
             }

@@ -87,7 +87,9 @@ proptest! {
         let mut source = TestEnsemble::new();
         history.iter().for_each(|step| { source.run_step(step); });
         source.apply_all();
-        let (bytes, digest, backup) = (snapshot(&mut source.leader), source.leader.digest(), source.leader.applied());
+        let bytes = snapshot(&mut source.leader);
+        let digest = source.leader.digest();
+        let backup = source.leader.applied();
         let mut ensemble = ensemble_in_later_epoch();
         other.iter().for_each(|step| { ensemble.run_step(step); });
         ensemble.apply_all();
@@ -139,7 +141,9 @@ proptest! {
         cut in any::<prop::sample::Index>(), at in any::<prop::sample::Index>(), flip in 1u8..,
     ) {
         let mut source = sample();
-        let (bytes, digest, backup) = (snapshot(&mut source.leader), source.leader.digest(), source.leader.applied());
+        let bytes = snapshot(&mut source.leader);
+        let digest = source.leader.digest();
+        let backup = source.leader.applied();
         let mut ensemble = ensemble_in_later_epoch();
         ensemble.must(create("/present"));
         let before = ensemble.leader.digest();
@@ -175,7 +179,9 @@ fn sample() -> TestEnsemble {
 #[test]
 fn restore_steps_are_checked_for_order_and_id() {
     let mut source = sample();
-    let (bytes, digest, backup) = (snapshot(&mut source.leader), source.leader.digest(), source.leader.applied());
+    let bytes = snapshot(&mut source.leader);
+    let digest = source.leader.digest();
+    let backup = source.leader.applied();
     let mut ensemble = ensemble_in_later_epoch();
     let id = ensemble.begin(backup);
     let check = |ensemble: &mut TestEnsemble, step, expected| assert_eq!(code(&ensemble.step(step)), expected);
@@ -202,9 +208,12 @@ fn restore_steps_are_checked_for_order_and_id() {
 #[test]
 fn requests_wait_while_the_state_is_replaced() {
     let mut source = sample();
-    let (bytes, digest, backup) = (snapshot(&mut source.leader), source.leader.digest(), source.leader.applied());
+    let bytes = snapshot(&mut source.leader);
+    let digest = source.leader.digest();
+    let backup = source.leader.applied();
     let mut ensemble = ensemble_in_later_epoch();
-    let (write, abort) = (Update::Write(create("/x")), |id| Update::Restore(Restore::Abort { id }));
+    let write = Update::Write(create("/x"));
+    let abort = |id| Update::Restore(Restore::Abort { id });
     let id = ensemble.begin(backup);
     ensemble.prepare(&Update::Restore(Restore::Chunk { id, index: 0, bytes: Bytes::copy_from_slice(&bytes) }));
     let waits = |ensemble: &TestEnsemble| (ensemble.pending.must_wait(&write), ensemble.pending.must_wait(&abort(id)));
@@ -226,7 +235,9 @@ fn requests_wait_while_the_state_is_replaced() {
 #[test]
 fn restores_end_with_their_epoch() {
     let mut source = sample();
-    let (bytes, digest, backup) = (snapshot(&mut source.leader), source.leader.digest(), source.leader.applied());
+    let bytes = snapshot(&mut source.leader);
+    let digest = source.leader.digest();
+    let backup = source.leader.applied();
     let mut ensemble = ensemble_in_later_epoch();
     let id = ensemble.begin(backup);
     ensemble.send(id, &bytes, 1000).unwrap();
@@ -283,7 +294,9 @@ fn restore_merges_registries_of_tenants() {
         source.run(&create_tenant(tenant)).unwrap();
         source.run(&revoke(tenant, "local/past")).unwrap();
     }
-    let (bytes, digest, backup) = (snapshot(&mut source.leader), source.leader.digest(), source.leader.applied());
+    let bytes = snapshot(&mut source.leader);
+    let digest = source.leader.digest();
+    let backup = source.leader.applied();
 
     let mut ensemble = ensemble_in_later_epoch();
     for tenant in ["both", "gone", "new"] {

@@ -16,7 +16,8 @@ fn measure(
     limit: u32,
     mut between: impl FnMut(&mut TestEnsemble),
 ) -> SubtreeSize {
-    let (query, caller) = (SizeQuery { path: to_path(path), limit }, Arc::new(ensemble.caller.clone()));
+    let query = SizeQuery { path: to_path(path), limit };
+    let caller = Arc::new(ensemble.caller.clone());
     let mut measurement = ensemble.leader.begin_measurement(&query, &caller).unwrap();
     loop {
         if let Some((size, _)) = measurement.advance(&ensemble.leader, 3) {

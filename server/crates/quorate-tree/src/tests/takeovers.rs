@@ -74,7 +74,8 @@ fn txn_that_does_not_fit_asks_for_the_whole_state() {
         FollowedOp::SetAcl { path: to_path("/a"), acl: Acl::OPEN, aversion: 0 },
     ] {
         let mut ensemble = TestEnsemble::following();
-        let (after, znodes) = (ensemble.followed().unwrap(), ensemble.leader.znode_count());
+        let after = ensemble.followed().unwrap();
+        let znodes = ensemble.leader.znode_count();
         ensemble.follow(after, op.clone());
         ensemble.follow(after.next(), followed_create("/later", NodeKind::Persistent, 0));
         assert_eq!((ensemble.followed(), ensemble.leader.znode_count()), (None, znodes), "{op:?}");
@@ -95,7 +96,8 @@ fn repeated_txn_is_applied_once_with_zookeepers_zxid() {
 
 #[test]
 fn leading_needs_a_present_confirmation_of_each_relaying_server() {
-    let (mut ensemble, server) = (TestEnsemble::following(), ServerId(2));
+    let mut ensemble = TestEnsemble::following();
+    let server = ServerId(2);
     assert_eq!(ensemble.take_step(TakeoverStep::OpenRelays(server)), None);
     assert_eq!(ensemble.take_step(TakeoverStep::Begin(Phase::Closing)), None);
     let aborted = ensemble.last;

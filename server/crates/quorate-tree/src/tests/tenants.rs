@@ -276,7 +276,8 @@ fn deleted_tenant_is_emptied_in_steps_and_forgotten_later() {
 fn revocations_match_tenant_and_subject() {
     let mut ensemble = setup();
     let mut revoke = |tenant: Option<&str>, subject: Option<&str>| {
-        let (tenant, subject) = (tenant.map(name), subject.map(ToString::to_string));
+        let tenant = tenant.map(name);
+        let subject = subject.map(ToString::to_string);
         ensemble.wall_ms += 1_000;
         code(ensemble.run(&Update::Tenant(TenantChange::Revoke { tenant, subject })))
     };
@@ -296,7 +297,8 @@ fn revocations_match_tenant_and_subject() {
 #[test]
 fn revocations_expire_one_by_one() {
     let mut ensemble = setup();
-    let (tenant, subject) = (Some(name("a")), Some(String::from("local/one")));
+    let tenant = Some(name("a"));
+    let subject = Some(String::from("local/one"));
     let revoke = Update::Tenant(TenantChange::Revoke { tenant, subject });
     ensemble.prepare(&revoke);
     assert!(!ensemble.pending.is_blocked(), "no other request has to wait");
@@ -317,7 +319,8 @@ fn revocations_expire_one_by_one() {
 fn revocation_of_all_tokens_replaces_earlier_ones() {
     let mut ensemble = setup();
     for subject in [Some("local/one"), Some("local/two"), None, Some("local/three")] {
-        let (tenant, subject) = (Some(name("a")), subject.map(ToString::to_string));
+        let tenant = Some(name("a"));
+        let subject = subject.map(ToString::to_string);
         ensemble.run(&Update::Tenant(TenantChange::Revoke { tenant, subject })).unwrap();
     }
     assert_eq!(ensemble.stat("/zookeeper/tenants/a").num_children, 2);

@@ -108,7 +108,8 @@ fn versions_of_large_closed_views_move_gradually_while_older_views_stay_exact() 
 
 #[test]
 fn unused_state_is_freed_gradually_with_the_versions_of_its_views() {
-    let (mut ensemble, mut tree) = (setup(), crate::Tree::new(1));
+    let mut ensemble = setup();
+    let mut tree = crate::Tree::new(1);
     ensemble.leader.open_view();
     (0..300).for_each(|i| _ = ensemble.must(set(&format!("/d/{i:03}"), "x")));
     tree.free_gradually(ensemble.leader);

@@ -15,7 +15,8 @@ use crate::{SnapshotDecoder, SnapshotEncoder};
 /// Writes that each exceed one limit of the first release, and the resulting errors.
 fn large_writes() -> [(Update, Code); 4] {
     let create = |path: String, bytes, acl| {
-        let (path, data) = (Path::new_long(path).unwrap(), Some(Bytes::from(vec![0; bytes])));
+        let path = Path::new_long(path).unwrap();
+        let data = Some(Bytes::from(vec![0; bytes]));
         Update::Write(WriteOp::Create { path, data, acl, mode: CreateMode::Persistent, parents: false })
     };
     let entries: Vec<AclEntry> =
@@ -47,7 +48,8 @@ fn snapshots_show_whether_they_exceed_the_first_release() {
         ensemble.pending.set_limits(WriteLimits::for_messages(4 << 20));
         for exceeds in [false, true] {
             let tree = &mut ensemble.leader;
-            let (mut encoder, mut decoder) = (SnapshotEncoder::new(tree), SnapshotDecoder::new(1));
+            let mut encoder = SnapshotEncoder::new(tree);
+            let mut decoder = SnapshotDecoder::new(1);
             while let Some(chunk) = encoder.next_chunk(tree, usize::MAX) {
                 decoder.push(&chunk).unwrap();
             }

@@ -49,7 +49,9 @@ pub(super) fn put_change(out: &mut Vec<u8>, change: &MembersChange) {
             out.put_u8(INCREMENTAL);
             put_new_members(out, add);
             out.put_u32_le(remove.len() as u32);
-            remove.iter().for_each(|server| out.put_u8(server.0));
+            for server in remove {
+                out.put_u8(server.0);
+            }
         }
     }
 }
@@ -136,8 +138,10 @@ pub(super) fn read_ensemble(reader: &mut Reader) -> Result<Ensemble, DecodeError
         low_disks: Vec::new(),
     };
     for _ in 0..reader.count(MEMBER_STATUS_BYTES_MIN)? {
-        let (server, role, address, state) =
-            (decode_server_id(reader.u8()?)?, reader.u8()?, read_address(reader)?, reader.u8()?);
+        let server = decode_server_id(reader.u8()?)?;
+        let role = reader.u8()?;
+        let address = read_address(reader)?;
+        let state = reader.u8()?;
         ensemble.low_disks.extend((state & LOW_DISK != 0).then_some(server));
         ensemble.members.push(MemberStatus {
             server,

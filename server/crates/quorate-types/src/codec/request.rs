@@ -155,7 +155,9 @@ impl Encode for Update {
             Update::Multi(ops) => {
                 out.put_u8(MULTI);
                 out.put_u32_le(ops.len() as u32);
-                ops.iter().for_each(|op| put_write_op(out, op));
+                for op in ops {
+                    put_write_op(out, op);
+                }
             }
             Update::DeleteTree { path, max } => {
                 out.put_u8(DELETE_TREE);
@@ -300,8 +302,10 @@ fn put_write_op(out: &mut Vec<u8>, op: &WriteOp) {
 fn read_write_op(reader: &mut Reader) -> Result<WriteOp, DecodeError> {
     Ok(match reader.u8()? {
         CREATE => {
-            let (text, data, acl, mode) =
-                (reader.text()?, reader.data()?, read_acl_entries(reader)?, read_mode(reader)?);
+            let text = reader.text()?;
+            let data = reader.data()?;
+            let acl = read_acl_entries(reader)?;
+            let mode = read_mode(reader)?;
             // The path of a sequential create may end with a slash.
             let path = match mode.is_sequential() {
                 true => Path::new_long_sequential_prefix(text),

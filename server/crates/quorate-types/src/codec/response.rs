@@ -34,7 +34,9 @@ pub fn put_response(out: &mut Vec<u8>, response: Result<&Reply, &Error>) {
         Ok(Reply::Multi(results)) => {
             out.put_u8(RESULTS);
             out.put_u32_le(results.len() as u32);
-            results.iter().for_each(|result| put_single(out, result.as_ref()));
+            for result in results {
+                put_single(out, result.as_ref());
+            }
         }
         single => put_single(out, single),
     }

@@ -32,7 +32,9 @@ pub(super) fn read_query(reader: &mut Reader) -> Result<SessionQuery, DecodeErro
 
 pub(super) fn put_page(out: &mut Vec<u8>, SessionPage { sessions, more, total }: &SessionPage) {
     out.put_u32_le(sessions.len() as u32);
-    sessions.iter().for_each(|session| put_session(out, session));
+    for session in sessions {
+        put_session(out, session);
+    }
     out.put_u8(u8::from(*more));
     out.put_u64_le(*total);
 }
@@ -50,10 +52,14 @@ fn put_session(out: &mut Vec<u8>, session: &ListedSession) {
     out.put_u8(u8::from(session.is_age_exact));
     put_text(out, session.tenant.as_ref().map_or("", TenantName::as_str));
     out.put_u8(u8::from(session.client.is_some()));
-    session.client.iter().for_each(|client| put_client(out, client));
+    if let Some(client) = &session.client {
+        put_client(out, client);
+    }
     out.put_u32_le(session.ephemeral_count);
     out.put_u32_le(session.ephemerals.len() as u32);
-    session.ephemerals.iter().for_each(|path| put_text(out, path));
+    for path in &session.ephemerals {
+        put_text(out, path);
+    }
 }
 
 fn read_session(reader: &mut Reader) -> Result<ListedSession, DecodeError> {
@@ -81,7 +87,9 @@ pub fn put_client(out: &mut Vec<u8>, client: &SessionClient) {
         ClientStream::Closed => 1,
         ClientStream::Absent => 2,
     });
-    [api, address, caller].into_iter().for_each(|text| put_text(out, text));
+    for text in [api, address, caller] {
+        put_text(out, text);
+    }
 }
 
 pub fn read_client(reader: &mut Reader) -> Result<SessionClient, DecodeError> {
@@ -106,7 +114,9 @@ mod tests {
 
     #[test]
     fn pages_round_trip_and_truncated_ones_are_rejected() {
-        let (api, address, caller) = ("grpc".into(), "10.0.0.7:4000".into(), "jwt:corp/alice".into());
+        let api = "grpc".into();
+        let address = "10.0.0.7:4000".into();
+        let caller = "jwt:corp/alice".into();
         let known = ListedSession {
             id: SessionId(7),
             timeout_ms: 10_000,

@@ -128,7 +128,9 @@ fn put_followed(out: &mut Vec<u8>, FollowedTxn { after, zxid, time_ms, digest, c
         FollowedChange::Znodes(ops) => {
             out.put_u8(ZNODES);
             out.put_u32_le(ops.len() as u32);
-            ops.iter().for_each(|op| put_op(out, op));
+            for op in ops {
+                put_op(out, op);
+            }
         }
     }
     out.put_u64_le(after.0);
@@ -152,7 +154,10 @@ pub(crate) fn read_step(reader: &mut Reader) -> Result<TakeoverStep, DecodeError
         }
         _ => return Err(DecodeError::Invalid("step of a takeover")),
     };
-    let (after, zxid, time_ms, digest) = (reader.zxid()?, reader.zxid()?, reader.i64()?, reader.option_u64()?);
+    let after = reader.zxid()?;
+    let zxid = reader.zxid()?;
+    let time_ms = reader.i64()?;
+    let digest = reader.option_u64()?;
     Ok(TakeoverStep::Follow(Box::new(FollowedTxn { after, zxid, time_ms, digest, change })))
 }
 
@@ -241,11 +246,15 @@ pub(super) fn put_request(out: &mut Vec<u8>, request: &TakeoverRequest) {
             out.put_u8(if has_findings { RELAYS_WITH_FINDINGS } else { RELAYS });
             put_relays(out, *relays);
             out.put_u32_le(sessions.len() as u32);
-            sessions.iter().for_each(|session| out.put_u64_le(session.0));
+            for session in sessions {
+                out.put_u64_le(session.0);
+            }
             if has_findings {
                 put_text(out, findings.problem.as_deref().unwrap_or_default());
                 out.put_u32_le(findings.differences.len() as u32);
-                findings.differences.iter().for_each(|difference| put_text(out, difference));
+                for difference in &findings.differences {
+                    put_text(out, difference);
+                }
             }
         }
     }
@@ -285,11 +294,17 @@ pub(super) fn put_status(out: &mut Vec<u8>, status: &TakeoverStatus) {
     let TakeoverStatus { takeover, source, znodes, sessions, bypassing, relays, obstacles, paused_ms } = status;
     put_takeover(out, takeover);
     put_source(out, source);
-    [znodes, sessions, bypassing, paused_ms].into_iter().for_each(|number| out.put_u64_le(*number));
+    for number in [znodes, sessions, bypassing, paused_ms] {
+        out.put_u64_le(*number);
+    }
     out.put_u32_le(relays.len() as u32);
-    relays.iter().for_each(|relays| put_relays(out, *relays));
+    for relays in relays {
+        put_relays(out, *relays);
+    }
     out.put_u32_le(obstacles.len() as u32);
-    obstacles.iter().for_each(|obstacle| put_text(out, obstacle));
+    for obstacle in obstacles {
+        put_text(out, obstacle);
+    }
 }
 
 pub(super) fn read_status(reader: &mut Reader) -> Result<TakeoverStatus, DecodeError> {
@@ -354,7 +369,8 @@ pub(crate) mod tests {
 
     /// One step of each kind.
     pub(crate) fn steps() -> Vec<TakeoverStep> {
-        let (path, data) = (|| Path::new("/a/b").unwrap(), Some(Bytes::from_static(b"blue")));
+        let path = || Path::new("/a/b").unwrap();
+        let data = Some(Bytes::from_static(b"blue"));
         let acl = Acl::new(vec![AclEntry { perms: Perms::READ, scheme: "sasl".into(), id: "kafka".into() }]);
         let kind = NodeKind::Ephemeral(SessionId(9));
         let ops = vec![
@@ -401,7 +417,8 @@ pub(crate) mod tests {
 
     #[test]
     fn requests_and_their_answers_round_trip() {
-        let (address, problem) = ("b.example:2888".into(), "closed".into());
+        let address = "b.example:2888".into();
+        let problem = "closed".into();
         let source = Source { address, epoch: Epoch(7), lag_ms: 4, late_writes: 2, ..Source::absent(problem) };
         let source = Source { announces_addresses: true, ..source };
         let relays = Relays { server: ServerId(2), connections: 5, encrypted: 1 };
@@ -435,7 +452,8 @@ pub(crate) mod tests {
         let relaying = [ServerId(1), ServerId(2)].into();
         let takeover = Takeover { phase: Phase::Closing, since: Zxid(9), followed: Some(Zxid(5)), compared, relaying };
         check(&Takeover::new(Zxid(1)), put_takeover, read_takeover);
-        let (relays, obstacles) = (vec![relays], vec!["behind".into()]);
+        let relays = vec![relays];
+        let obstacles = vec!["behind".into()];
         let status =
             TakeoverStatus { takeover, source, znodes: 1, sessions: 2, bypassing: 3, relays, obstacles, paused_ms: 4 };
         check(&status, put_status, read_status);

@@ -33,7 +33,8 @@ impl StoredStat {
     #[must_use]
     pub fn of(stat: &Stat, kind: NodeKind, creations: u64) -> StoredStat {
         let Stat { czxid, mzxid, pzxid, ctime_ms, mtime_ms, version, aversion, .. } = *stat;
-        let (creations, owner) = (creations as i32, owner::of(kind));
+        let creations = creations as i32;
+        let owner = owner::of(kind);
         StoredStat { czxid, mzxid, ctime_ms, mtime_ms, version, creations, aversion, owner, pzxid }
     }
 

@@ -78,7 +78,8 @@ impl Founders {
     pub(super) fn on_synced(&mut self, local: &Local) -> bool {
         let is_durable = self.is_submitted && local.voting_status == VotingStatus::Voter;
         if is_durable {
-            (self.is_submitted, self.counts_since_ms) = (false, Some(local.now_ms));
+            self.is_submitted = false;
+            self.counts_since_ms = Some(local.now_ms);
         }
         is_durable
     }

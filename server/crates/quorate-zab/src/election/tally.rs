@@ -32,9 +32,12 @@ impl Election {
         if self.founders.waits_for_founders(local) && !local.config.founding.voters().all(has_voted) {
             return None;
         }
-        let Some(vote) = self.vote.filter(|_| self.quorum_agrees(local)) else {
-            self.decide_at_ms = None;
-            return None;
+        let vote = match self.vote {
+            Some(vote) if self.quorum_agrees(local) => vote,
+            _ => {
+                self.decide_at_ms = None;
+                return None;
+            }
         };
         let decide_at_ms = *self.decide_at_ms.get_or_insert(local.now_ms + local.config.timing.finalize_ms);
         if local.now_ms < decide_at_ms && !self.all_agree(local) {

@@ -39,7 +39,8 @@ impl Follower {
 
     pub(super) fn pong(&mut self, seq: u64, local: &Local, out: &mut Vec<Output>) {
         self.last_pong_ms = local.now_ms;
-        let (delivered, progress) = (local.history.delivered(), self.progress);
+        let delivered = local.history.delivered();
+        let progress = self.progress;
         self.send(local, out, |epoch| Message::Pong { epoch, seq, delivered, progress });
     }
 

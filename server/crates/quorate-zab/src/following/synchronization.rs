@@ -28,7 +28,8 @@ impl Follower {
         if self.stage != Stage::Promised {
             return Some(Transition::Leave(LeaveCause::UnexpectedMessage));
         }
-        let (delivered, end) = (local.history.delivered(), local.history.last_position());
+        let delivered = local.history.delivered();
+        let end = local.history.last_position();
         if base.zxid < delivered {
             return Some(Transition::Halt(Halt::Diverged { common: base.zxid }));
         }

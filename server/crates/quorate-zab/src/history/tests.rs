@@ -72,7 +72,8 @@ fn truncation_restores_earlier_history() {
         history
     };
     let check = |after, expected: &[(u32, u32)]| {
-        let (mut one, mut other) = (truncated(after), history(expected));
+        let mut one = truncated(after);
+        let mut other = history(expected);
         assert_eq!((one.last, &one.epochs, &one.frames), (other.last, &other.epochs, &other.frames));
         assert_eq!(one.configs, other.configs);
         let next = |history: &mut History| history.extend(FrameKind::Marker, z(9, 0), &marker());

@@ -97,7 +97,8 @@ impl Leader {
             && learner.stage == (LearnerStage::Streaming { read: None })
             && learner.has_window(&limits)
         {
-            let (sent, through) = (learner.sent.zxid, self.send_limit(connection, local));
+            let sent = learner.sent.zxid;
+            let through = self.send_limit(connection, local);
             if sent >= through {
                 break;
             }
@@ -136,11 +137,15 @@ impl Leader {
     ) {
         let through = self.send_limit(connection, local);
         frames.truncate(frames.partition_point(|frame| frame.zxid() <= through));
-        let Some(learner) = self.learners.get_mut(&connection).filter(|_| !frames.is_empty()) else { return };
+        if frames.is_empty() {
+            return;
+        }
+        let Some(learner) = self.learners.get_mut(&connection) else { return };
         let prev: LogPosition = learner.sent;
         learner.record_sent(&frames, local.now_ms);
         learner.sent_commit = local.commit;
-        let (commit, digest) = (local.commit, local.digest_for(learner.server));
+        let commit = local.commit;
+        let digest = local.digest_for(learner.server);
         self.send(connection, local, out, |epoch| Message::Append { epoch, prev, frames, commit, digest });
     }
 
@@ -150,7 +155,8 @@ impl Leader {
         if !matches!(learner.stage, LearnerStage::Streaming { .. }) {
             return;
         }
-        let (commit, digest) = (local.commit, local.digest_for(learner.server));
+        let commit = local.commit;
+        let digest = local.digest_for(learner.server);
         let has_marker = self.marker.is_some_and(|marker| learner.matched >= marker);
         if self.stage == Stage::Broadcast && has_marker && !learner.is_up_to_date {
             learner.is_up_to_date = true;

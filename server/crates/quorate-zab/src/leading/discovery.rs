@@ -52,7 +52,8 @@ impl Leader {
 
     /// Counts this server's own promise, which is durable, and asks the learners for theirs.
     pub(super) fn request_promises(&mut self, local: &mut Local, out: &mut Vec<Output>) {
-        let (promised, ahead) = (BTreeSet::from([local.me()]), BTreeMap::new());
+        let promised = BTreeSet::from([local.me()]);
+        let ahead = BTreeMap::new();
         self.enter_stage(Stage::CollectingPromises { promised, ahead }, local);
         let connections: Vec<ConnectionId> = self.learners.keys().copied().collect();
         for connection in connections {
@@ -84,7 +85,8 @@ impl Leader {
         learner.accepted_epoch = self.epoch;
         learner.last_progress_ms = local.now_ms;
         let server = learner.server;
-        let (is_counted, last) = (ack.is_counted && learner.voting_status == crate::VotingStatus::Voter, ack.last.zxid);
+        let is_counted = ack.is_counted && learner.voting_status == crate::VotingStatus::Voter;
+        let last = ack.last.zxid;
         learner.stage = LearnerStage::Promised(ack);
         self.record_heartbeat(connection, false, false, local);
         match &mut self.stage {
@@ -118,7 +120,9 @@ impl Leader {
         let marker = Zxid::new(self.epoch, 0);
         let own = Promise { epoch: self.epoch, leader: Some(local.me()) };
         assert_eq!(local.promise, own, "ElectionSafety: begins an epoch without its own promise");
-        (self.marker, self.log_target, local.has_met_quorum) = (Some(marker), None, true);
+        self.marker = Some(marker);
+        self.log_target = None;
+        local.has_met_quorum = true;
         self.enter_stage(Stage::Synchronizing, local);
         let payload = local.marker_payload(self.missing_incarnation_id(local));
         local.extend(FrameKind::Marker, marker, &payload, out);

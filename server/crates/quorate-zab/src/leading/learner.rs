@@ -129,7 +129,8 @@ impl Learner {
         self.is_up_to_date = false;
         self.last_progress_ms = now_ms;
         self.in_flight.clear();
-        (self.in_flight_bytes, self.in_flight_records) = (0, 0);
+        self.in_flight_bytes = 0;
+        self.in_flight_records = 0;
         self.fsync_latency.cancel();
     }
 

@@ -42,7 +42,9 @@ impl PendingReads {
     pub(super) fn remove_learner(&mut self, connection: ConnectionId) {
         let is_kept = |source: &ReadSource| !matches!(source, ReadSource::Learner(other, _) if *other == connection);
         self.waiting.retain(is_kept);
-        self.round.iter_mut().for_each(|round| round.sources.retain(is_kept));
+        if let Some(round) = &mut self.round {
+            round.sources.retain(is_kept);
+        }
     }
 
     /// Cancels the round in flight, and makes its reads wait for the next round. Called when a new epoch begins,

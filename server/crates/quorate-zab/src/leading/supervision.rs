@@ -88,7 +88,8 @@ impl Leader {
 
     pub(super) fn ping_all(&mut self, local: &Local, out: &mut Vec<Output>) {
         self.ping += 1;
-        let (seq, commit) = (self.ping, local.commit);
+        let seq = self.ping;
+        let commit = local.commit;
         for (connection, learner) in &self.learners {
             // A learner that waits for the first epoch only notes that this server is alive, while its disk may take
             // long to promise the epoch.

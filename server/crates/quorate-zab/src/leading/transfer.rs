@@ -60,7 +60,8 @@ impl Leader {
         let best = able.max_by_key(suitability).ok_or(NotTransferred::NoTarget)?;
         // The records in flight may need the rest of one sync, and another one.
         let wait_ms = local.failure_detector.timeout_ms(best.server) + 2 * best.fsync_latency.ms(local.now_ms);
-        let (target, expires_ms) = (best.server, local.now_ms + wait_ms);
+        let target = best.server;
+        let expires_ms = local.now_ms + wait_ms;
         self.transfer = Some(Transfer { target, cause, expires_ms });
         Ok(target)
     }

@@ -56,7 +56,8 @@ fn trace(out: &mut Vec<Output>) -> Vec<std::string::String> {
 
 #[test]
 fn single_voter_waits_for_disk_in_every_phase() {
-    let (mut zab, mut out) = (new_zab(1000), vec![]);
+    let mut zab = new_zab(1000);
+    let mut out = vec![];
     zab.start(0, &mut out);
     assert_eq!(trace(&mut out), ["promise 1"]);
     assert_eq!(zab.next_zxid(&mut out), Err(NotProposed::Later));
@@ -81,7 +82,8 @@ fn single_voter_waits_for_disk_in_every_phase() {
 
 #[test]
 fn exhausted_counter_begins_new_epoch_in_place() {
-    let (mut zab, mut out) = (new_zab(2), vec![]);
+    let mut zab = new_zab(2);
+    let mut out = vec![];
     zab.start(0, &mut out);
     report_synced(&mut zab, 1, &mut out);
     report_synced(&mut zab, 2, &mut out);
@@ -110,7 +112,8 @@ fn restarted_server_commits_tail_with_marker() {
     history.extend(FrameKind::Txn, z(1, 2), b"perhaps");
     let promise = Promise { epoch: Epoch(1), leader: Some(ME) };
     let start = DurableState { promise, history, commit: z(1, 1), ..empty_disk() };
-    let (mut zab, mut out) = (Zab::new(config(1000), start), vec![]);
+    let mut zab = Zab::new(config(1000), start);
+    let mut out = vec![];
     zab.start(0, &mut out);
     assert_eq!(trace(&mut out), ["deliver (1,0)", "deliver (1,1)", "promise 2"]);
     report_synced(&mut zab, 1, &mut out);
@@ -121,11 +124,17 @@ fn restarted_server_commits_tail_with_marker() {
 
 #[test]
 fn learner_that_repeats_its_first_message_is_dropped() {
-    let (mut zab, mut out) = (new_zab(1000), vec![]);
+    let mut zab = new_zab(1000);
+    let mut out = vec![];
     zab.start(0, &mut out);
-    let (connection, peer, origin, features) = (ConnectionId(2), ServerId(2), Origin::Accepted, Features::ALL);
+    let connection = ConnectionId(2);
+    let peer = ServerId(2);
+    let origin = Origin::Accepted;
+    let features = Features::ALL;
     zab.step(0, Input::Connected { connection, peer, origin, features }, &mut out);
-    let (accepted_epoch, config_version, voting_status) = (Epoch(0), Zxid::ZERO, VotingStatus::Amnesiac);
+    let accepted_epoch = Epoch(0);
+    let config_version = Zxid::ZERO;
+    let voting_status = VotingStatus::Amnesiac;
     for expected in [Some(connection), None] {
         let message =
             Message::FollowerInfo { accepted_epoch, config_version, voting_status, provenance: Box::default() };
@@ -147,14 +156,17 @@ fn one_of_two_voters_decides_nothing() {
 #[test]
 fn server_closes_connections_when_learner_knows_newer_configuration() {
     let members = Members::founding([ME, ServerId(2), ServerId(3)]);
-    let (mut zab, mut out) = (Zab::new(Config::new(ME, members.clone()), empty_disk()), vec![]);
+    let mut zab = Zab::new(Config::new(ME, members.clone()), empty_disk());
+    let mut out = vec![];
     zab.start(0, &mut out);
     let connections = [(ConnectionId(2), ServerId(2), z(1, 1)), (ConnectionId(3), ServerId(3), Zxid::ZERO)];
     for (connection, peer, config_version) in connections {
         // These learners do not support log recovery.
-        let (origin, features) = (Origin::Accepted, Features::NONE);
+        let origin = Origin::Accepted;
+        let features = Features::NONE;
         zab.step(0, Input::Connected { connection, peer, origin, features }, &mut out);
-        let (accepted_epoch, voting_status) = (Epoch(0), VotingStatus::Voter);
+        let accepted_epoch = Epoch(0);
+        let voting_status = VotingStatus::Voter;
         let message =
             Message::FollowerInfo { accepted_epoch, config_version, voting_status, provenance: Box::default() };
         zab.step(0, Input::Message { connection, message }, &mut out);
@@ -197,8 +209,8 @@ fn removed_voter_is_known_until_its_removal_is_committed() {
     history.extend(FrameKind::Reconfig, z(1, 1), &remaining);
     history.extend(FrameKind::ConfigFinal, z(1, 2), &remaining);
     let promise = Promise { epoch: Epoch(1), leader: Some(other) };
-    let (mut zab, mut out) =
-        (Zab::new(config(1000), DurableState { promise, history, commit: z(1, 1), ..empty_disk() }), vec![]);
+    let mut zab = Zab::new(config(1000), DurableState { promise, history, commit: z(1, 1), ..empty_disk() });
+    let mut out = vec![];
     zab.start(0, &mut out);
     // The other server may still lead, so this server keeps a link with it.
     assert!(zab.members().contains_key(&other));
@@ -216,7 +228,8 @@ fn removed_voter_is_known_until_its_removal_is_committed() {
 
 #[test]
 fn leader_notifies_each_server_whose_link_comes_up() {
-    let (mut zab, mut out) = (new_zab(1000), vec![]);
+    let mut zab = new_zab(1000);
+    let mut out = vec![];
     zab.start(0, &mut out);
     [1, 2].into_iter().for_each(|token| report_synced(&mut zab, token, &mut out));
     out.clear();

@@ -20,7 +20,8 @@ impl World {
         let was_up = self.network.links_up.contains(&(from, to));
         if is_up && !was_up {
             self.network.links_up.insert((from, to));
-            let (now_ms, announced) = (self.clock(from), Input::Announced { peer: to, features: self.features(to) });
+            let now_ms = self.clock(from);
+            let announced = Input::Announced { peer: to, features: self.features(to) };
             self.with(from, |zab, out| zab.step(now_ms, announced, out));
             self.step(from, Input::LinkUp(to));
         } else if was_up && !is_up {
@@ -53,7 +54,8 @@ impl World {
         }
         other_end.incoming.push_back(message);
         other_end.last_arrival_ms = other_end.last_arrival_ms.max(now_ms + latency_ms);
-        let (to, in_ms) = (other_end.server, other_end.last_arrival_ms - now_ms);
+        let to = other_end.server;
+        let in_ms = other_end.last_arrival_ms - now_ms;
         self.schedule(in_ms, None, Event::Arrive(connection, to));
     }
 
@@ -63,7 +65,8 @@ impl World {
         if !own_end.is_open {
             return;
         }
-        let (from, has_ended) = (other_end.server, own_end.has_ended);
+        let from = other_end.server;
+        let has_ended = own_end.has_ended;
         let passes = self.network.passes(from, to);
         if !passes && !has_ended {
             // The message stays on its way until the network lets it pass.
@@ -92,7 +95,8 @@ impl World {
         own_end.is_open = false;
         own_end.incoming.clear();
         other_end.has_ended = true;
-        let (to, last_ms) = (other_end.server, other_end.last_arrival_ms);
+        let to = other_end.server;
+        let last_ms = other_end.last_arrival_ms;
         let in_ms = last_ms.saturating_sub(self.now_ms) + self.random_in(self.config.latency_ms);
         self.schedule(in_ms, None, Event::Arrive(connection, to));
     }
@@ -106,7 +110,8 @@ impl World {
         };
         let incoming = [count(b, a), count(a, b)];
         for (index, count) in incoming.into_iter().enumerate() {
-            let (kept, in_ms) = (self.rng.range(0, count as u64), self.rng.range(0, 30));
+            let kept = self.rng.range(0, count as u64);
+            let in_ms = self.rng.range(0, 30);
             let Some(Connection { endpoints }) = self.network.connections.get_mut(&connection) else { return };
             let end = &mut endpoints[index];
             end.incoming.truncate(kept as usize);

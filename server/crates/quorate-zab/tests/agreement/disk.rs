@@ -80,7 +80,8 @@ impl SimDisk {
     /// Simulates a crash. Of the operations in flight, only the first `log_ops_kept` on the log, and the first
     /// `meta_ops_kept` on the promise and the voting status, are still completed.
     pub(crate) fn crash(&mut self, log_ops_kept: usize, meta_ops_kept: usize, commit: Zxid) {
-        let (mut log_ops_left, mut meta_ops_left) = (log_ops_kept, meta_ops_kept);
+        let mut log_ops_left = log_ops_kept;
+        let mut meta_ops_left = meta_ops_kept;
         for (_, op) in std::mem::take(&mut self.in_flight) {
             let left = match op {
                 DiskOp::Append(_) | DiskOp::Truncate(_) | DiskOp::Install(_) => &mut log_ops_left,

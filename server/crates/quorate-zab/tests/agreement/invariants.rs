@@ -218,7 +218,9 @@ pub(crate) fn record_durable(world: &mut World, id: ServerId, op: &DiskOp) {
 /// AppliedBound: delivered records are committed, and in the log of the same server.
 pub(crate) fn check_applied_bound(world: &World, id: ServerId) {
     let Some(zab) = world.zab(id) else { return };
-    let (delivered, commit, last) = (zab.history().delivered(), zab.commit(), zab.history().last());
+    let delivered = zab.history().delivered();
+    let commit = zab.commit();
+    let last = zab.history().last();
     assert!(
         delivered <= commit.min(last),
         "AppliedBound: {id:?} has delivered {delivered:?}, committed {commit:?}, logged {last:?}"
@@ -229,7 +231,8 @@ pub(crate) fn check_applied_bound(world: &World, id: ServerId) {
 /// record is from the leader's own epoch: the marker or a later record.
 pub(crate) fn check_commit_truth(world: &mut World, id: ServerId) {
     let Some(zab) = world.zab(id) else { return };
-    let (commit, last) = (zab.commit(), zab.history().last());
+    let commit = zab.commit();
+    let last = zab.history().last();
     let configs = zab.history().configs().cloned().unwrap_or_else(|| Configs::of(world.founding()));
     if commit <= world.oracle.committed.last().map_or(Zxid::ZERO, |committed| committed.position.zxid) {
         return;

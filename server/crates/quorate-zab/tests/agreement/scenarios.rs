@@ -77,7 +77,8 @@ fn settle(world: &mut World) -> ServerId {
 /// Starts servers, and waits until they settle. Then makes the last server of `ids` the leader, and returns it.
 fn start_and_settle(world: &mut World, ids: &[ServerId]) -> ServerId {
     start(world, ids);
-    let (leader, wanted) = (settle(world), *ids.last().unwrap());
+    let leader = settle(world);
+    let wanted = *ids.last().unwrap();
     if leader != wanted {
         world.with(leader, |zab, _| zab.transfer(Some(wanted), HandoverCause::Requested)).unwrap().unwrap();
         world.run(50);

@@ -42,7 +42,8 @@ impl World {
             return;
         }
         let Server { disk, disk_batch, sync_ms, .. } = &self.servers[&id];
-        let (ops, is_slow) = (disk.in_flight.len() as u64, *sync_ms > 0);
+        let ops = disk.in_flight.len() as u64;
+        let is_slow = *sync_ms > 0;
         // A slow disk completes all operations that were submitted before it began.
         let completed = if is_slow { *disk_batch as u64 } else { self.rng.range(1, ops) };
         let mut last = None;

@@ -38,7 +38,8 @@ fn random_walk_keeps_invariants() {
     let seeds = number("QUORATE_ZAB_SEEDS").unwrap_or(SEEDS);
     let first = number("QUORATE_ZAB_FIRST_SEED").unwrap_or(0);
     let mut event_counts: BTreeMap<&'static str, u64> = BTreeMap::new();
-    let (mut failed, mut simulated_ms) = (BTreeMap::<String, Vec<u64>>::new(), 0);
+    let mut failed = BTreeMap::<String, Vec<u64>>::new();
+    let mut simulated_ms = 0;
     for seed in PAST_SEEDS.iter().copied().chain(first..first + seeds) {
         match catch_unwind(AssertUnwindSafe(|| walk(seed))) {
             Ok(world) => {

@@ -326,7 +326,9 @@ impl World {
         let server = self.server(id);
         server.zab = Some(zab);
         server.incarnation += 1;
-        (server.is_disk_busy, server.is_flush_due, server.wake_at_ms) = (false, false, u64::MAX);
+        server.is_disk_busy = false;
+        server.is_flush_due = false;
+        server.wake_at_ms = u64::MAX;
         let mut out = Vec::new();
         let now_ms = self.clock(id);
         self.server(id).zab.as_mut().unwrap().start(now_ms, &mut out);
@@ -356,7 +358,8 @@ impl World {
     /// Ends the process of a server. Its disk completes a random number of the operations in flight.
     pub(crate) fn crash(&mut self, id: ServerId) {
         let in_flight = self.servers[&id].disk.in_flight.len() as u64;
-        let (log_kept, meta_kept) = (self.rng.range(0, in_flight) as usize, self.rng.range(0, in_flight) as usize);
+        let log_kept = self.rng.range(0, in_flight) as usize;
+        let meta_kept = self.rng.range(0, in_flight) as usize;
         self.crash_keeping(id, log_kept, meta_kept);
     }
 

@@ -88,7 +88,8 @@ impl<I> ClientConnection<I> {
             }
             return;
         }
-        let (now, interval) = (Instant::now(), self.session.timeout / PINGS_PER_TIMEOUT);
+        let now = Instant::now();
+        let interval = self.session.timeout / PINGS_PER_TIMEOUT;
         let first = (self.first_tag, now);
         let begin = || {
             let next_ping = Box::pin(tokio::time::sleep(interval));

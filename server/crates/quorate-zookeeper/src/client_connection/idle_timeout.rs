@@ -33,7 +33,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn each_request_restarts_the_timeout() {
         const TIMEOUT: Duration = Duration::from_secs(4);
-        let (mut idle_timeout, began) = (IdleTimeout::new(TIMEOUT), Instant::now());
+        let mut idle_timeout = IdleTimeout::new(TIMEOUT);
+        let began = Instant::now();
         tokio::time::sleep(TIMEOUT / 2).await;
         let mut has_received = true;
         std::future::poll_fn(|cx| idle_timeout.poll_elapsed(std::mem::take(&mut has_received), cx)).await;

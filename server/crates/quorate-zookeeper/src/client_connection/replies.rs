@@ -172,7 +172,8 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
 
     /// Logs why the server closes the connection: ZooKeeper's protocol has no message for that.
     pub(super) fn log_disconnection(&self, reason: &quorate_types::Error) {
-        let (code, detail) = (reason.code().reason(), reason.detail());
+        let code = reason.code().reason();
+        let detail = reason.detail();
         if self.api.log_limiter.allow(format!("{code} {detail}"), Instant::now()) {
             let peer = self.registration.peer();
             tracing::info!(%peer, code, detail, "connection closed: the client has to connect again");

@@ -49,7 +49,8 @@ fn anonymous() -> Arc<Caller> {
 
 #[tokio::test]
 async fn identities_and_scopes_add_up() {
-    let (mut credentials, mut caller) = (credentials(), anonymous());
+    let mut credentials = credentials();
+    let mut caller = anonymous();
     let expires = SystemTime::now() + HOUR;
     assert_eq!((credentials.proof(&caller), must_authenticate(&caller)), (Proof::None, true));
     assert!(credentials.add(token(&["jwt:a/1", "role:a/x"], Scopes::ZNODE_READ, expires), &mut caller).is_ok());
@@ -66,7 +67,8 @@ async fn newer_token_replaces_older_one_in_any_order() {
     let older = || token(&["jwt:a/1"], Scopes::ZNODE_READ, now + HOUR);
     let newer = || token(&["jwt:a/1", "role:a/x"], Scopes::ZNODE_READ, now + 2 * HOUR);
     for order in [[newer(), older()], [older(), newer()]] {
-        let (mut credentials, mut caller) = (credentials(), anonymous());
+        let mut credentials = credentials();
+        let mut caller = anonymous();
         assert!(order.into_iter().all(|token| credentials.add(token, &mut caller).is_ok()));
         let expiries: Vec<SystemTime> = credentials.tokens.iter().map(|token| token.verified.expires).collect();
         assert_eq!(expiries, [now + 2 * HOUR]);
@@ -75,7 +77,8 @@ async fn newer_token_replaces_older_one_in_any_order() {
 
 #[tokio::test]
 async fn connection_ends_when_expired_token_proves_more_than_newer_one() {
-    let (mut credentials, mut caller) = (credentials(), anonymous());
+    let mut credentials = credentials();
+    let mut caller = anonymous();
     let now = SystemTime::now();
     let expired = token(&["jwt:a/1", "role:a/x"], Scopes::ZNODE_READ, now - LEEWAY);
     assert!(credentials.add(expired, &mut caller).is_ok());
@@ -96,7 +99,8 @@ async fn connection_ends_when_its_user_is_removed() {
         let authenticator = Authenticator::load(&auth_file).unwrap();
         let bob = Identity { scheme: "sasl".to_owned(), id: "bob".to_owned() };
         let mut caller = Arc::new(connection_caller(&authenticator, vec![bob]).unwrap());
-        let (mut credentials, mut cx) = (Credentials::new(&authenticator), Context::from_waker(Waker::noop()));
+        let mut credentials = Credentials::new(&authenticator);
+        let mut cx = Context::from_waker(Waker::noop());
         credentials.poll_end(&published, &mut caller, &mut cx)
     };
     assert_eq!(poll_end("sasl_users = \"jaas.conf\""), Poll::Pending);
@@ -174,7 +178,8 @@ async fn unknown_tenant_of_a_user_is_looked_up_in_the_latest_registry() {
 
 #[tokio::test]
 async fn all_tokens_must_name_the_same_tenant() {
-    let (mut credentials, mut caller) = (credentials(), anonymous());
+    let mut credentials = credentials();
+    let mut caller = anonymous();
     let operator = || token(&["jwt:a/2"], Scopes::CLUSTER_READ, SystemTime::now() + HOUR);
     assert!(credentials.add(operator(), &mut caller).is_ok());
     assert_eq!(caller.scopes, Scopes::CLUSTER_READ);
@@ -194,7 +199,9 @@ async fn super_user_keeps_its_scope_in_a_tenant() {
 #[tokio::test]
 async fn only_clients_that_must_authenticate_hold_a_permit() {
     let permits = Arc::new(Semaphore::new(1));
-    let (mut first, mut second, mut caller) = (credentials(), credentials(), anonymous());
+    let mut first = credentials();
+    let mut second = credentials();
+    let mut caller = anonymous();
     assert!(first.acquire_permit(&caller, &permits));
     assert!(!second.acquire_permit(&caller, &permits));
     assert!(second.acquire_permit(&Caller::anonymous(), &permits), "the server requires no proof");
@@ -223,7 +230,8 @@ async fn client_has_a_minute_to_authenticate() {
     let authenticator = Authenticator::load(auth_file.path()).unwrap();
     let identities = vec![crate::identity::from_address([127, 0, 0, 1].into())];
     let mut caller = Arc::new(connection_caller(&authenticator, identities).unwrap());
-    let (mut credentials, start) = (Credentials::new(&authenticator), tokio::time::Instant::now());
+    let mut credentials = Credentials::new(&authenticator);
+    let start = tokio::time::Instant::now();
     let published = &MockDriver::default().handles.published;
     let end = std::future::poll_fn(|cx| credentials.poll_end(published, &mut caller, cx));
     assert_eq!(end.await, "the client has not authenticated in time");

@@ -89,7 +89,8 @@ impl From<&ConnectionRecord> for Connection {
             packets_received: stats.received,
             packets_sent: stats.sent,
         };
-        let (last, latency_ms) = (stats.last, stats.latency_ms());
+        let last = stats.last;
+        let latency_ms = stats.latency_ms();
         let session = (session != SessionId::NONE).then(|| Session {
             session_id: session.0 as i64,
             last_operation: last.map_or("NA", |last| short_name(last.opcode)),

@@ -111,7 +111,8 @@ impl Leadership {
 impl ZabState {
     pub(super) fn of(reports: &Reports<'_>) -> ZabState {
         let Some(members) = &reports.api.server_info.ensemble else { return ZabState::default() };
-        let (server, zxid) = (reports.api.handles.published.header().server, reports.status.applied);
+        let server = reports.api.handles.published.header().server;
+        let zxid = reports.status.applied;
         let position = ZabPosition {
             myid: reports.api.server_info.zookeeper_id(server),
             is_leader: reports.mode == Mode::Leader,
@@ -271,7 +272,8 @@ mod tests {
 
     #[test]
     fn counts_learners_by_role() {
-        let (voter, observer) = (Some(MemberRole::Participant), Some(MemberRole::Observer));
+        let voter = Some(MemberRole::Participant);
+        let observer = Some(MemberRole::Observer);
         let members = vec![
             member(1, voter, MemberState::Leading, false),
             member(2, voter, MemberState::Following, false),

@@ -43,7 +43,8 @@ mod tests {
 
     #[test]
     fn timestamp_is_the_modification_time_in_seconds() {
-        let (dir, zxid) = (tempfile::tempdir().unwrap(), Zxid(0x1_0000_002a));
+        let dir = tempfile::tempdir().unwrap();
+        let zxid = Zxid(0x1_0000_002a);
         let report = || serde_json::to_value(LastSnapshot::of(dir.path(), zxid)).unwrap();
         assert_eq!(report(), serde_json::json!({"zxid": "10000002a", "timestamp": -1}));
         let path = dir.path().join(layout::snapshot(3, zxid));

@@ -195,7 +195,9 @@ impl Monitor {
         self.add_counter("commit_count", commits);
         self.add_clients(api);
         self.add_agreement(&api.handles.metrics, mode);
-        uncounted::COUNTERS.split_whitespace().for_each(|name| self.add_counter(name, 0));
+        for name in uncounted::COUNTERS.split_whitespace() {
+            self.add_counter(name, 0);
+        }
         for name in uncounted::SUMMARIES.split_whitespace() {
             self.add_summary(name, Distribution::default());
         }
@@ -205,7 +207,8 @@ impl Monitor {
     }
 
     fn add_clients(&mut self, api: &ApiState) {
-        let (stats, counts) = (api.connections.stats(), api.connections.counts());
+        let stats = api.connections.stats();
+        let counts = api.connections.counts();
         self.add_counter("connection_request_count", counts.attached);
         self.add_counter("connection_drop_count", counts.closed);
         self.add_counter("connection_rejected", counts.rejected);

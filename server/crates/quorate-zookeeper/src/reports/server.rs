@@ -69,7 +69,8 @@ pub(crate) struct Stats {
 impl ServerReport {
     pub(super) fn of(reports: &Reports<'_>) -> ServerReport {
         let Reports { api, status, mode } = reports;
-        let (stats, records) = (api.connections.stats(), api.connections.records());
+        let stats = api.connections.stats();
+        let records = api.connections.records();
         let latency_ms = stats.latency_ms();
         let DirectorySizes { datadir_size, logdir_size } = reports.directories();
         let without_certificate = |is_local: bool| {

@@ -35,7 +35,8 @@ impl Sessions {
         // Times are rounded up to a tick, so that sessions with similar expiry times are listed together.
         let tick_ms = i64::from(api.config.tick_ms.max(1));
         let round_up = |ms: i64| (ms / tick_ms + 1) * tick_ms;
-        let (mut expiring, mut connections) = (ByTime::new(), ByTime::new());
+        let mut expiring = ByTime::new();
+        let mut connections = ByTime::new();
         let knows_expiry = matches!(mode, Mode::Standalone | Mode::Leader);
         if knows_expiry {
             for session in &all {

@@ -30,7 +30,9 @@ impl From<&WatchSummary> for WatchCounts {
 
 impl From<WatchSummary> for Watches {
     fn from(WatchSummary { mut watched, .. }: WatchSummary) -> Watches {
-        watched.iter_mut().for_each(|(_, paths)| paths.sort_unstable());
+        for (_, paths) in &mut watched {
+            paths.sort_unstable();
+        }
         watched.sort_unstable();
         Watches(watched)
     }
@@ -40,7 +42,9 @@ impl From<WatchSummary> for WatchesByPath {
     fn from(summary: WatchSummary) -> WatchesByPath {
         let mut paths = BTreeMap::<_, Vec<_>>::new();
         for (session, watched) in Watches::from(summary).0 {
-            watched.into_iter().for_each(|path| paths.entry(path).or_default().push(session));
+            for path in watched {
+                paths.entry(path).or_default().push(session);
+            }
         }
         WatchesByPath(paths)
     }

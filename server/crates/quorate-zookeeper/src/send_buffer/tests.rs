@@ -27,7 +27,9 @@ async fn chunks_of_names_may_end_anywhere() {
     for first_bytes in CHUNK_BYTES - 24..CHUNK_BYTES + 4 {
         let parts = [format!("{}/a", "x".repeat(first_bytes)), format!("b/{}/c", "ü".repeat(CHUNK_BYTES))];
         let names = Names::from_parts(parts.map(Into::into).into(), 5);
-        let (mut expected, mut output, mut written) = (BytesMut::new(), Output::default(), Vec::new());
+        let mut expected = BytesMut::new();
+        let mut output = Output::default();
+        let mut written = Vec::new();
         frame::put(&mut expected, |out| Response::Names(names.iter().map(Into::into).collect()).encode(out));
         assert_eq!(output.put_frame(|output| output.put_names(names)), expected.len());
         assert_eq!(output.encoded.len(), 8);
@@ -38,11 +40,13 @@ async fn chunks_of_names_may_end_anywhere() {
 
 #[test]
 fn value_waits_for_memory_only_if_it_is_copied() {
-    let (flow, value) = (Flow::new(DEAD_AFTER), Bytes::from(vec![7; 100_000]));
+    let flow = Flow::new(DEAD_AFTER);
+    let value = Bytes::from(vec![7; 100_000]);
     let cx = &mut Context::from_waker(Waker::noop());
     for is_encrypted in [false, true] {
         let everything = flow.open(None, |_| {}).charge(Direction::Outbound, 1 << 30);
-        let (mut buffer, mut written) = (SendBuffer::new(flow.open(None, |_| {}), is_encrypted), Vec::new());
+        let mut buffer = SendBuffer::new(flow.open(None, |_| {}), is_encrypted);
+        let mut written = Vec::new();
         assert_eq!(buffer.poll_write(&mut written, &mut output_of(&value), cx).is_pending(), is_encrypted);
         drop(everything);
         assert!(buffer.poll_write(&mut written, &mut Output::default(), cx).is_ready());
@@ -67,10 +71,12 @@ async fn only_bytes_that_follow_a_full_socket_are_progress() {
 
 #[tokio::test(start_paused = true)]
 async fn slow_reader_shares_its_value_and_may_pause() {
-    let (flow, value) = (Flow::new(DEAD_AFTER), Bytes::from(vec![7; 900_000]));
+    let flow = Flow::new(DEAD_AFTER);
+    let value = Bytes::from(vec![7; 900_000]);
     let (close, mut closed) = tokio::sync::mpsc::unbounded_channel();
     let mut buffer = SendBuffer::new(flow.open(None, move |cause| _ = close.send(cause)), false);
-    let ((mut io, mut client), mut output) = (duplex(10_000), output_of(&value));
+    let (mut io, mut client) = duplex(10_000);
+    let mut output = output_of(&value);
     tokio::spawn(flow.run(ApiThreads::start(0).unwrap()));
     tokio::spawn(poll_fn(move |cx| buffer.poll_write(&mut io, &mut output, cx)));
     for _ in 0..2 * DEAD_AFTER.as_secs() {

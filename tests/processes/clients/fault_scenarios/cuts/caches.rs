@@ -21,7 +21,8 @@ const SHOWN: [&str; 6] = ["", "", "", "", "2", "4"];
 const START_TIMEOUT: Duration = Duration::from_secs(10);
 
 async fn check(stage: &mut Stage, round: usize, changes: &[Change], server: u8) {
-    let (directory, mut examples) = (format!("/app/{round}"), BTreeMap::new());
+    let directory = format!("/app/{round}");
+    let mut examples = BTreeMap::new();
     stage.beliefs.all.clear();
     for change in changes {
         for (count, shown) in (1..).zip(SHOWN) {
@@ -40,8 +41,8 @@ async fn check(stage: &mut Stage, round: usize, changes: &[Change], server: u8) 
     }
     stage.catch_up(Stage::SERVER).await;
     let [first, second] = [Stage::SERVER, server].map(|id| stage.ensemble.server(id).address("grpc").to_owned());
-    let (cutter, streams) =
-        (Arc::new(Cutter { server: first, directory, ..Cutter::default() }), stage.beliefs.all.len());
+    let cutter = Arc::new(Cutter { server: first, directory, ..Cutter::default() });
+    let streams = stage.beliefs.all.len();
     stage.set_front(Mode::Cut(Arc::clone(&cutter)));
     let deadline = Instant::now() + START_TIMEOUT;
     stage.start_consumers();

@@ -36,9 +36,12 @@ impl Cutter {
         let (calls, connection) = hyper::client::conn::http2::handshake(TokioExecutor::new(), server).await.ok()?;
         tokio::spawn(connection);
         let route = service_fn(move |call: Request<Incoming>| {
-            let (this, mut calls, (head, mut body)) = (Arc::clone(&self), calls.clone(), call.into_parts());
+            let this = Arc::clone(&self);
+            let mut calls = calls.clone();
+            let (head, mut body) = call.into_parts();
             async move {
-                let (mut read, mut count) = (BytesMut::new(), None);
+                let mut read = BytesMut::new();
+                let mut count = None;
                 if head.uri.path().ends_with("/Watch") {
                     count = fill(&mut body, &mut read).await.and_then(|end| this.count_for(&read[PREFIX_BYTES..end]));
                 }

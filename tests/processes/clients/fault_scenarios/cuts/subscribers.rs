@@ -49,7 +49,10 @@ impl Subscriber {
         message["id"].as_str().inspect(|id| self.id = (*id).to_owned());
         let path = message["path"].as_str().unwrap_or_default();
         match message["type"].as_str().filter(|_| message["watch"] != EMPTY) {
-            Some("reset") => (self.copy, self.was_reset) = (BTreeSet::new(), true),
+            Some("reset") => {
+                self.copy = BTreeSet::new();
+                self.was_reset = true;
+            }
             Some("created") => self.has_repetition |= !self.copy.insert(path.to_owned()),
             Some("deleted") => self.has_repetition |= !self.copy.remove(path),
             Some("bookmark") => self.is_stale = message["stale"].is_string(),
@@ -60,7 +63,8 @@ impl Subscriber {
     /// Reads a stream up to a message. Returns the subscriber as it was after each message.
     async fn read(&mut self, mut stream: reqwest::Response, is_last: impl Fn(&Value) -> bool) -> Vec<Subscriber> {
         assert_eq!(stream.status(), 200, "{self:?}");
-        let (mut text, mut moments) = (String::new(), Vec::new());
+        let mut text = String::new();
+        let mut moments = Vec::new();
         loop {
             let Some((block, rest)) = text.split_once(if self.format == LINES { "\n" } else { "\n\n" }) else {
                 text += str::from_utf8(&wait::on("a message", stream.chunk()).await.unwrap().unwrap()).unwrap();
@@ -93,7 +97,8 @@ impl Subscriber {
 
     /// Reads up to the bookmark of the present, and checks the copy.
     async fn resume(mut self, stage: &Stage, address: &str, example: &Example) -> Subscriber {
-        let (now, from) = (stage.operator.set("/app", "").await.unwrap().zxid, self.id.clone());
+        let now = stage.operator.set("/app", "").await.unwrap().zxid;
+        let from = self.id.clone();
         let stream = self.request(stage, address, "").await;
         self.was_reset = false;
         if stream.status() != 403 || example.change != LockedOut {
@@ -206,7 +211,8 @@ async fn ids_work_between_this_gateway_and_a_released_one() {
     let options = EnsembleOptions { program: Some(released_binary("8d3bf350")), ..EnsembleOptions::default() };
     let stage = Stage::start_with(0, options).await;
     let gateway = Gateway::start(&[stage.ensemble.server(1).address("grpc")], &["--tokens"]);
-    let (old, new) = (stage.ensemble.server(1).address("http"), gateway.address());
+    let old = stage.ensemble.server(1).address("http");
+    let new = gateway.address();
     for (number, (from, to)) in [(new, old), (old, new), (new, new)].into_iter().enumerate() {
         let example = Example::create(&stage.operator, format!("/app/{number}"), Deletion).await;
         let moments = Subscriber::new(&example, LINES, "&initial=true").moments(&stage, from, &example).await;

@@ -160,7 +160,8 @@ impl Application {
         let Some((loader, _)) = &self.loader else { return };
         if matches!(self.combination.traffic, Traffic::Burst | Traffic::SmallEvents) {
             let burst = self.burst();
-            let (operator, path) = (servers.operator.clone(), loader.path.clone());
+            let operator = servers.operator.clone();
+            let path = loader.path.clone();
             tokio::spawn(async move { fill(&operator, &path, burst).await });
         } else {
             consume(&mut self.program, loader);

@@ -16,7 +16,8 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 async fn main() -> Result<(), Box<dyn Error>> {
     let arguments: Vec<String> = std::env::args().collect();
     let connect = async || Client::connector().with_session_timeout(TIMEOUT).connect(&arguments[1]).await;
-    let (client, other) = (connect().await?, connect().await?);
+    let client = connect().await?;
+    let other = connect().await?;
     znodes(&client, &other).await?;
     multis(&client).await?;
     acls(&client, &other).await?;

@@ -24,7 +24,8 @@ pub(crate) fn has_containers(version: &str) -> bool {
 
 /// Fills a server. Returns two open sessions with ephemerals.
 pub(crate) fn fill(address: SocketAddr, has_containers: bool) -> Result<Vec<Session>, Box<dyn Error>> {
-    let (mut one, mut other) = (Session::open(address, None)?, Session::open(address, None)?);
+    let mut one = Session::open(address, None)?;
+    let mut other = Session::open(address, None)?;
     fill_data(&mut one)?;
     fill_children(&mut one)?;
     fill_acls(&mut one)?;
@@ -96,7 +97,8 @@ fn fill_acls(session: &mut Session) -> Result<(), Box<dyn Error>> {
     let digest = "user1:+owfoSBn/am19roBPzR1/MfCblE=";
     let acl = vec![entry(31, "digest", digest), entry(1, "world", "anyone")];
     let create_with_acl = |path: &'static str, acl| {
-        let (path, data) = (path.into(), Some(&b""[..]));
+        let path = path.into();
+        let data = Some(&b""[..]);
         Request::Create(Create { opcode: OpCode::Create, path, data, acl: Some(acl), flags: PERSISTENT, ttl_ms: 0 })
     };
     session.write(&create_with_acl("/acl", acl.clone()))?;

@@ -32,12 +32,14 @@ fn main() -> Result<(), Box<dyn Error>> {
     let [jars, version, recorded] = &arguments[..] else {
         return Err("arguments: DIRECTORY_OF_JARS VERSION OUTPUT_DIRECTORY".into());
     };
-    let (jars, out) = (Path::new(jars), Path::new(recorded).join(version));
+    let jars = Path::new(jars);
+    let out = Path::new(recorded).join(version);
     if out.exists() {
         fs::remove_dir_all(&out)?;
     }
     let home = tempfile::tempdir()?;
-    let (data, plain) = (home.path().join("data"), out.join("plain"));
+    let data = home.path().join("data");
+    let plain = out.join("plain");
 
     let server = ZooKeeper::start(jars, &data, &["-Dzookeeper.snapCount=40"])?;
     let sessions = fill(server.address(), has_containers(version))?;
@@ -84,7 +86,8 @@ fn read_state(address: SocketAddr, sessions: &[Session]) -> Result<RecordedState
 
 /// Copies the snapshots and logs of a data directory.
 fn copy(from: &Path, to: &Path) -> std::io::Result<()> {
-    let (from, to) = (from.join("version-2"), to.join("version-2"));
+    let from = from.join("version-2");
+    let to = to.join("version-2");
     fs::create_dir_all(&to)?;
     for entry in fs::read_dir(from)? {
         let entry = entry?;

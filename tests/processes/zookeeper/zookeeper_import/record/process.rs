@@ -21,7 +21,8 @@ impl ZooKeeper {
         fs::create_dir_all(data)?;
         let address = free_address();
         let configuration = data.with_extension("cfg");
-        let (dir, port) = (data.display(), address.port());
+        let dir = data.display();
+        let port = address.port();
         let text = format!(
             "dataDir={dir}\nclientPortAddress=127.0.0.1\nclientPort={port}\ntickTime=2000\nadmin.enableServer=false\n"
         );

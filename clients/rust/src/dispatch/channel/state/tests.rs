@@ -104,7 +104,9 @@ impl Harness {
 #[test]
 fn queued_calls_share_a_message() {
     let mut harness = Harness::new();
-    let (a, b, c) = (harness.queue_read("/a", 1), harness.queue_read("/b", 1), harness.queue_read("/c", 1));
+    let a = harness.queue_read("/a", 1);
+    let b = harness.queue_read("/b", 1);
+    let c = harness.queue_read("/c", 1);
     assert_eq!(harness.send(), ["/a", "/b", "/c"]);
     assert_eq!(harness.send(), Vec::<String>::new());
     assert_eq!((harness.succeed(c), harness.succeed(a)), (1, 1));
@@ -165,7 +167,8 @@ fn request_ids_in_flight_fit_into_the_result_window() {
     harness.reject(writes[0], v1::ErrorReason::Unavailable);
     assert_eq!(harness.send(), Vec::<String>::new(), "the first write may be sent again");
     let failed = harness.state.poll(writes[0], Waker::noop()).expect("the call has ended").expect_err("rejected");
-    let (operation, deadline) = (failed.operation.expect("kept"), harness.now + Duration::from_secs(1));
+    let operation = failed.operation.expect("kept");
+    let deadline = harness.now + Duration::from_secs(1);
     let request_id = failed.request_id;
     let repeated =
         harness.queue(Request { operation, is_write: true, is_repeatable: true, deadline, began: None, request_id });
@@ -185,7 +188,8 @@ fn rejected_write_keeps_its_request_id_while_it_may_have_been_applied() {
     harness.send();
     harness.reject(in_doubt, v1::ErrorReason::Unavailable);
     let failed = harness.state.poll(in_doubt, Waker::noop()).expect("the call has ended").expect_err("rejected");
-    let (operation, deadline) = (failed.operation.expect("kept"), harness.now + Duration::from_secs(1));
+    let operation = failed.operation.expect("kept");
+    let deadline = harness.now + Duration::from_secs(1);
     let request_id = failed.request_id;
     let repeated =
         harness.queue(Request { operation, is_write: true, is_repeatable: true, deadline, began: None, request_id });
@@ -216,7 +220,9 @@ fn cancelled_write_that_waits_for_a_request_id_no_longer_blocks_others() {
 #[test]
 fn broken_stream_requeues_repeatable_calls_in_order() {
     let mut harness = Harness::new();
-    let (a, b, c) = (harness.queue_read("/a", 1), harness.queue_write("/b", 1), harness.queue_read("/c", 1));
+    let a = harness.queue_read("/a", 1);
+    let b = harness.queue_write("/b", 1);
+    let c = harness.queue_read("/c", 1);
     let done = harness.queue_read("/done", 1);
     assert_eq!(harness.send().len(), 4);
     harness.succeed(done);
@@ -233,7 +239,8 @@ fn broken_stream_requeues_repeatable_calls_in_order() {
 #[test]
 fn expired_calls_tell_whether_they_were_sent() {
     let mut harness = Harness::new();
-    let (sent, late) = (harness.queue_write("/sent", 2), harness.queue_read("/late", 3));
+    let sent = harness.queue_write("/sent", 2);
+    let late = harness.queue_read("/late", 3);
     harness.send();
     let unsent = harness.queue_write("/unsent", 1);
     assert_eq!(harness.state.next_expiry(), Some(harness.now + Duration::from_secs(1)));
@@ -291,7 +298,8 @@ fn requeued_write_stays_in_doubt() {
         let sent = harness.queue_write_with_request_id("/sent", 1);
         assert_eq!(harness.send(), ["/sent"]);
         assert_eq!(harness.break_stream(), 0, "the write is queued again");
-        let (unsent, read) = (harness.queue_write_with_request_id("/unsent", 1), harness.queue_read("/read", 1));
+        let unsent = harness.queue_write_with_request_id("/unsent", 1);
+        let read = harness.queue_read("/read", 1);
         fail(&mut harness);
         assert_eq!(harness.outcome(sent), Some(Err((expected, true))));
         assert_eq!(harness.outcome(unsent), Some(Err((expected, false))));
@@ -421,7 +429,8 @@ fn idle_channel_releases_memory() {
 #[test]
 fn closed_channel_fails_all_calls() {
     let mut harness = Harness::new();
-    let (read, write) = (harness.queue_read("/read", 1), harness.queue_write("/write", 1));
+    let read = harness.queue_read("/read", 1);
+    let write = harness.queue_write("/write", 1);
     harness.send();
     let unsent = harness.queue_write("/unsent", 1);
     let mut deferred = Deferred::default();
@@ -431,7 +440,8 @@ fn closed_channel_fails_all_calls() {
     assert_eq!(harness.outcome(write), Some(Err((Reason::Closed, true))));
     assert_eq!(harness.outcome(unsent), Some(Err((Reason::Closed, false))));
     let operation = WireOperation::Sync(v1::SyncRequest { options: None });
-    let (deadline, request_id) = (harness.now, None);
+    let deadline = harness.now;
+    let request_id = None;
     let request = Request { operation, is_write: false, is_repeatable: true, deadline, began: None, request_id };
     let rejected = harness.state.enqueue(request, Waker::noop().clone(), &mut deferred);
     assert_eq!(rejected.expect_err("closed").reason(), Reason::Closed);
@@ -441,7 +451,8 @@ fn closed_channel_fails_all_calls() {
 fn activity_is_tracked_while_replies_are_pending() {
     let mut harness = Harness::new();
     let began = harness.now;
-    let (write, read) = (harness.queue_write("/write", 10), harness.queue_read("/read", 10));
+    let write = harness.queue_write("/write", 10);
+    let read = harness.queue_read("/read", 10);
     assert_eq!(harness.state.activity(), (None, false), "nothing was sent");
     harness.send();
     harness.now += Duration::from_secs(1);

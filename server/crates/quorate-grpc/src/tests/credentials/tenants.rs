@@ -231,7 +231,8 @@ async fn unknown_tenant_is_looked_up_in_the_latest_registry() {
 
 #[tokio::test]
 async fn several_unknown_tenants_are_looked_up_in_the_latest_registry() {
-    let (connection, tenants) = (Connection::new(&[]), [create("shop")]);
+    let connection = Connection::new(&[]);
+    let tenants = [create("shop")];
     let token = Token { roles: &["bank", "shop"], ..Token::default() };
     let (caller, ()) = tokio::join!(connection.call(token, None), connection.sync(&tenants, Ok(Reply::Synced)));
     assert_eq!(caller.unwrap().tenant, Some(name("shop")));
@@ -285,9 +286,10 @@ async fn streams_follow_the_registry() {
     let connection = Connection::new(&[create("shop"), create("bank")]);
     tokio::spawn(connection.authenticator.clone().keep_fresh(std::future::pending()));
     let headers = ["shop", "bank"].map(|tenant| connection.headers(in_tenant(tenant), None));
-    let (mut shop, mut bank) = (connection.open(&headers[0], true).await, connection.open(&headers[1], true).await);
-    let (mut tree_of_shop, mut tree_of_bank) =
-        (connection.open(&headers[0], false).await, connection.open(&headers[1], false).await);
+    let mut shop = connection.open(&headers[0], true).await;
+    let mut bank = connection.open(&headers[1], true).await;
+    let mut tree_of_shop = connection.open(&headers[0], false).await;
+    let mut tree_of_bank = connection.open(&headers[1], false).await;
     connection.publish(&[create("shop"), suspend("shop"), create("bank")]);
     for stream in [&mut shop, &mut tree_of_shop] {
         assert_eq!(end_of(stream).await.name(), Some("TENANT_SUSPENDED"));
@@ -325,7 +327,8 @@ async fn stream_sends_a_full_outbox_after_its_credentials_have_ended() {
     assert!(!delivery_queue.push((0..REPLIES).map(reply), &mut Vec::new()), "the outbox is too small for this test");
 
     assert!(!stream.renew(&connection.token(in_tenant("bank"))));
-    let (mut sent, mut cx) = (Vec::new(), Context::from_waker(Waker::noop()));
+    let mut sent = Vec::new();
+    let mut cx = Context::from_waker(Waker::noop());
     while receiver.poll_next(&mut cx, &mut sent, 64 * 1024).is_ready() {
         assert!(stream.final_cause(false).is_none(), "the stream ends after {} replies", sent.len());
     }

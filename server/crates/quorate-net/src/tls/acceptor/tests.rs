@@ -130,7 +130,8 @@ async fn zookeeper_api_accepts_x509_v1_certificates() {
     };
     let acceptor = Acceptor::zookeeper(&files(sample("trusted.jks"))).unwrap();
     let other_authority = Acceptor::zookeeper(&files(Authority::new().ca().into())).unwrap();
-    let (chain, key) = (sample("x509-v1.pem").certificates().unwrap(), sample("x509-v1.pem").key().unwrap());
+    let chain = sample("x509-v1.pem").certificates().unwrap();
+    let key = sample("x509-v1.pem").key().unwrap();
     let matching_key = provider().key_provider.load_private_key(key).unwrap();
     let other_key = provider().key_provider.load_private_key(sample("x509-v1.jks").key().unwrap()).unwrap();
     for version in [&rustls::version::TLS12, &rustls::version::TLS13] {
@@ -166,8 +167,11 @@ async fn negotiates_http_2() {
 
 #[tokio::test]
 async fn verifies_client_certificates() {
-    let (authority, trusted, untrusted) = (Authority::new(), Authority::new(), Authority::new());
-    let (member, outsider) = (trusted.certificate("member"), untrusted.certificate("outsider"));
+    let authority = Authority::new();
+    let trusted = Authority::new();
+    let untrusted = Authority::new();
+    let member = trusted.certificate("member");
+    let outsider = untrusted.certificate("outsider");
     for is_required in [true, false] {
         let clients = ClientVerification { ca: trusted.ca().into(), is_required };
         let acceptor = Acceptor::grpc(&tls_files(&authority, Some(clients))).unwrap();
@@ -253,7 +257,8 @@ async fn stalled_handshake_times_out() {
 async fn wait_for_a_turn_ends() {
     let acceptor = Acceptor::http(&tls_files(&Authority::new(), None)).unwrap();
     let _permits = acceptor.permits.acquire_many(HANDSHAKES_MAX as u32).await.unwrap();
-    let ((_client, stream), began) = (begun_handshake().await, Instant::now());
+    let (_client, stream) = begun_handshake().await;
+    let began = Instant::now();
     assert!(matches!(acceptor.accept(stream).await, Err(HandshakeError::NoTurn)));
     assert_eq!(began.elapsed().as_secs(), WAIT_MAX.as_secs());
 }

@@ -43,7 +43,8 @@ fn errors_name_unreadable_stores() {
             assert!(matches!(&error, TlsError::Unusable { path, .. } if path.ends_with(name)), "{error}");
         }
     }
-    let (whole, cut) = (std::fs::read(sample("keytool.jks").path).unwrap(), tempfile::NamedTempFile::new().unwrap());
+    let whole = std::fs::read(sample("keytool.jks").path).unwrap();
+    let cut = tempfile::NamedTempFile::new().unwrap();
     for length in 4..whole.len() {
         std::fs::write(cut.path(), &whole[..length]).unwrap();
         assert!(Store { path: cut.path().to_owned(), ..sample("") }.key().is_err(), "{length}");

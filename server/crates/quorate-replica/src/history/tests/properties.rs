@@ -67,7 +67,8 @@ fn any_change() -> impl Strategy<Value = Change> {
                 let overwritten = if is_of_parent { OverwrittenStat::of_parent } else { OverwrittenStat::of_znode };
                 BeforeImage { kind, overwritten: overwritten(before) }
             });
-            let (zxid, index) = (Zxid::ZERO, 0);
+            let zxid = Zxid::ZERO;
+            let index = 0;
             let previous_acl = if previous_data.is_some() { parent_acl.clone() } else { Acl::OPEN };
             Change { kind, zxid, index, path, stat, data, previous_data, previous_acl, acl, parent_acl, before_image }
         },
@@ -85,7 +86,8 @@ fn any_push() -> impl Strategy<Value = Push> {
 
 /// Reads the changes from `cursor`; `None` if the window has moved past it.
 fn read(history: &ChangeHistory, cursor: HistoryCursor) -> Option<Vec<Change>> {
-    let (mut reader, mut read) = (history.read(cursor)?, Vec::new());
+    let mut reader = history.read(cursor)?;
+    let mut read = Vec::new();
     while let Some((zxid, changes)) = reader.next() {
         let Changes::Packed(packed) = changes else { panic!("the history has packed changes") };
         for at in 0..changes.len() {
@@ -96,7 +98,8 @@ fn read(history: &ChangeHistory, cursor: HistoryCursor) -> Option<Vec<Change>> {
             assert_eq!((change.kind, change.path, zxid), (event.kind, event.path.as_str(), event.zxid));
             assert_eq!(bare, quorate_types::Event { data: None, previous_data: None, ..event.clone() });
             let quorate_types::Event { kind, zxid, index, path, stat, data, previous_data } = event;
-            let (acl, parent_acl) = (change.acl().clone(), change.parent_acl().clone());
+            let acl = change.acl().clone();
+            let parent_acl = change.parent_acl().clone();
             let previous_acl = change.previous_acl().clone();
             read.push(Change {
                 kind,
@@ -126,7 +129,9 @@ proptest! {
         resumes in prop::collection::vec((0..200u32, prop_oneof![Just(u32::MAX), 0..4u32]), 5),
     ) {
         let mut history = ChangeHistory::new(z(10), bytes_max);
-        let (mut log, mut known_after, mut cursors) = (Vec::<Change>::new(), z(10), Vec::new());
+        let mut log = Vec::<Change>::new();
+        let mut known_after = z(10);
+        let mut cursors = Vec::new();
         for push in pushes {
             let start_before = history.start();
             let zxid = match push {

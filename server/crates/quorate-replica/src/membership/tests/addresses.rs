@@ -11,7 +11,8 @@ fn move_to(world: &mut World, via: ServerId, server: ServerId, address: &'static
 #[test]
 fn server_listens_at_its_new_address_before_the_change() {
     let mut world = World::new(&[]);
-    let (leader, follower) = (world.leader(), world.follower());
+    let leader = world.leader();
+    let follower = world.follower();
     for (server, address) in [(leader, "new:1"), (follower, "new:2")] {
         world.checked.clear();
         assert_eq!(servers(move_to(&mut world, follower, server, address)), [ONE, TWO, THREE]);
@@ -37,7 +38,8 @@ fn address_of_another_member_is_rejected() {
 #[test]
 fn address_at_which_the_server_cannot_listen_is_rejected() {
     let mut world = World::new(&[]);
-    let (leader, follower) = (world.leader(), world.follower());
+    let leader = world.leader();
+    let follower = world.follower();
     world.used_addresses.insert(Bytes::from_static(b"taken:1"));
     let before = world.members(leader).unwrap().version;
     for server in [leader, follower] {
@@ -51,7 +53,8 @@ fn address_at_which_the_server_cannot_listen_is_rejected() {
 #[test]
 fn address_of_a_connected_server_needs_its_confirmation() {
     let mut world = World::new(&[]);
-    let (leader, follower) = (world.leader(), world.follower());
+    let leader = world.leader();
+    let follower = world.follower();
     world.disconnected.insert(follower);
     assert_eq!(move_to(&mut world, leader, follower, "new:1"), None);
     let tag = Tag(world.last_tag);

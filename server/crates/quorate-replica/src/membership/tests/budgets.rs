@@ -5,7 +5,8 @@ use quorate_types::{Consistency, LocalOp, ReadOp};
 use super::*;
 
 fn creates(count: usize) -> Update {
-    let (path, acl) = (Path::new("/n-").unwrap(), quorate_types::Acl::OPEN.entries());
+    let path = Path::new("/n-").unwrap();
+    let acl = quorate_types::Acl::OPEN.entries();
     let op = WriteOp::Create { path, data: None, acl, mode: CreateMode::PersistentSequential, parents: false };
     Update::Multi(std::vec![op; count])
 }
@@ -23,7 +24,8 @@ impl World {
 #[test]
 fn leader_decides_forwarded_writes_over_several_turns_and_in_their_order() {
     let mut world = World::new(&[]);
-    let (leader, follower) = (world.leader(), world.follower());
+    let leader = world.leader();
+    let follower = world.follower();
     let tags: Vec<Tag> = (0..8).map(|_| world.send(follower, creates(1_500))).collect();
     world.pass_on(follower);
     for decided in [2, 4, 6, 8] {

@@ -21,7 +21,8 @@ impl World {
         self.advance(200);
         let path = Path::new(CONFIG).unwrap();
         let read = |server: &Server| {
-            let (tree, stat) = (server.replica.tree(), server.replica.tree().stat(CONFIG).unwrap());
+            let tree = server.replica.tree();
+            let stat = server.replica.tree().stat(CONFIG).unwrap();
             assert_eq!(stat.version, -1, "as in ZooKeeper");
             (String::from_utf8(tree.data(&path).unwrap().unwrap().to_vec()).unwrap(), stat.mzxid)
         };

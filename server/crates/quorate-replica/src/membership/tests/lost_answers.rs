@@ -5,7 +5,8 @@ use quorate_types::LocalOp;
 use super::*;
 
 fn create(path: &str) -> Update {
-    let (path, acl) = (Path::new(path).unwrap(), quorate_types::Acl::OPEN.entries());
+    let path = Path::new(path).unwrap();
+    let acl = quorate_types::Acl::OPEN.entries();
     Update::Write(WriteOp::Create { path, data: None, acl, mode: CreateMode::Persistent, parents: false })
 }
 
@@ -49,7 +50,8 @@ fn server_that_is_cut_off_soon_refuses_writes_and_linearizable_reads() {
 #[test]
 fn write_sent_to_a_lost_leader_is_ambiguous() {
     let mut world = World::new(&[]);
-    let (leader, follower) = (world.leader(), world.follower());
+    let leader = world.leader();
+    let follower = world.follower();
     let forwarded = world.send(follower, create("/forwarded"));
     world.disconnect(leader);
     world.advance(5_000);
@@ -64,8 +66,10 @@ fn follower_is_busy_while_many_bytes_are_on_their_way_to_the_leader() {
         let mut sent_bytes = 0;
         while !world.servers[&follower].replica.workload().is_busy() {
             assert!(sent_bytes <= limits::FORWARDED_BYTES_MAX, "forwarded writes are not limited");
-            let (path, acl) = (Path::new("/large").unwrap(), quorate_types::Acl::OPEN.entries());
-            let (data, mode) = (Some(Bytes::from(alloc::vec![0; 1_000_000])), CreateMode::Persistent);
+            let path = Path::new("/large").unwrap();
+            let acl = quorate_types::Acl::OPEN.entries();
+            let data = Some(Bytes::from(alloc::vec![0; 1_000_000]));
+            let mode = CreateMode::Persistent;
             world.send(follower, Update::Write(WriteOp::Create { path, data, acl, mode, parents: false }));
             sent_bytes += 1_000_000;
         }
@@ -121,7 +125,8 @@ fn held_write_is_rejected_before_its_deadline() {
 #[test]
 fn held_writes_of_a_closed_outbox_are_not_applied() {
     let mut world = World::new(&[]);
-    let (leader, outbox) = (world.leader(), OutboxId(8));
+    let leader = world.leader();
+    let outbox = OutboxId(8);
     world.disconnect(leader);
     world.advance(5_000);
     world.step(leader, Input::Client(ClientInput::Open { outbox, order: Order::Fifo }));

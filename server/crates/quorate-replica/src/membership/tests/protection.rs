@@ -46,7 +46,8 @@ fn copies_need_the_support_of_all_members() {
 fn older_leader_is_not_asked_to_inherit() {
     // The entry is invalid in a `SetAcl`, so the reply shows whether it has reached the leader.
     let set = || {
-        let (path, precondition) = (Path::root(), quorate_types::Precondition::None);
+        let path = Path::root();
+        let precondition = quorate_types::Precondition::None;
         WriteOp::SetAcl { path, acl: Acl::default_entries(), precondition }
     };
     let mut world = world_where_two_lacks(Features::PROTECTED_SUBTREES, TWO);

@@ -86,7 +86,8 @@ fn restore_is_aborted_with_its_leader_and_can_be_repeated() {
 #[test]
 fn backup_with_tenants_needs_the_support_of_all_members() {
     let mut source = World::new(&[]);
-    let (name, limits) = (TenantName::new("a").unwrap(), TenantLimits::default().into());
+    let name = TenantName::new("a").unwrap();
+    let limits = TenantLimits::default().into();
     source.request(ONE, Update::Tenant(TenantChange::Create { name, limits, adopt: false })).unwrap().unwrap();
     let leader = source.leader();
     let (bytes, digest, zxid) = backup(&mut source, leader);

@@ -16,7 +16,8 @@ fn forwarded_write_extends_the_deadline_of_its_session() {
     let Some(Ok(Reply::Session { id, .. })) = opened else { panic!("{opened:?}") };
     for tag in (1_000..1_010).map(Tag) {
         world.advance(200);
-        let (path, precondition) = (Path::root(), Precondition::None);
+        let path = Path::root();
+        let precondition = Precondition::None;
         let write = Update::Write(WriteOp::SetData { path, data: None, precondition, create: None });
         let request = Request { session: Some((id, SECRET)), ..Request::new(write, Arc::new(Caller::anonymous())) };
         world.step(follower, Input::Client(ClientInput::Request { outbox: OUTBOX, tag, request }));
@@ -88,7 +89,8 @@ fn each_leader_knows_the_last_client_of_a_session() {
 #[test]
 fn client_is_disconnected_until_it_returns() {
     let mut world = World::new(&[]);
-    let (follower, outbox) = (world.follower(), OutboxId(8));
+    let follower = world.follower();
+    let outbox = OutboxId(8);
     let id = open_session(&mut world, follower, 1);
     let is_disconnected = |world: &mut World| {
         world.advance(500);
@@ -121,7 +123,8 @@ fn sessions_are_listed_in_pages_until_an_operator_ends_them() {
     let follower = world.follower();
     let ids = [1, 2, 3].map(|port| open_session(&mut world, follower, port));
     let mut page = |after, limit| list(&mut world, follower, SessionQuery::Page { after, limit });
-    let (first, rest) = (page(SessionId::NONE, 2), page(ids[1], 2));
+    let first = page(SessionId::NONE, 2);
+    let rest = page(ids[1], 2);
     assert!(first.iter().chain(&rest).map(|listed| listed.id).eq(ids));
     assert_eq!((first[0].age_ms, first[0].is_age_exact), (1_500, true));
     assert!(first[0].remaining_ms.unwrap() < rest[0].remaining_ms.unwrap());
@@ -162,7 +165,9 @@ fn keep_alives_wait_for_their_batch_unless_a_session_runs_out() {
 
 #[test]
 fn claims_without_rights_keep_no_session_unless_the_leader_is_older() {
-    let (accepted, refused, expired) = (None, Some(Code::Unavailable), Some(Code::SessionExpired));
+    let accepted = None;
+    let refused = Some(Code::Unavailable);
+    let expired = Some(Code::SessionExpired);
     for (leader, pause_ms, expected) in [
         (ONE, 1_500, [accepted, accepted, accepted, refused]),
         (ONE, 2_000, [accepted, accepted, refused, refused]),
@@ -176,8 +181,9 @@ fn claims_without_rights_keep_no_session_unless_the_leader_is_older() {
         let answers = [(THREE, 1_000), (ONE, 1_001), (THREE, 1_002), (ONE, 1_003)].map(|(server, number)| {
             world.advance(pause_ms);
             let claim = Request::new(LocalOp::AttachSession { exclusive: true }, Arc::clone(&caller));
-            let (outbox, tag, request) =
-                (OutboxId(number), Tag(number), Request { session: Some((id, SECRET)), ..claim });
+            let outbox = OutboxId(number);
+            let tag = Tag(number);
+            let request = Request { session: Some((id, SECRET)), ..claim };
             world.step(server, Input::Client(ClientInput::Open { outbox, order: Order::None }));
             world.step(server, Input::Client(ClientInput::Request { outbox, tag, request }));
             world.settle();

@@ -9,7 +9,8 @@ const VALUE_BYTES: usize = 100_000;
 const ORDERED: OutboxId = OutboxId(8);
 
 fn create(path: &str, bytes: usize) -> Update {
-    let (path, data) = (Path::new(path).unwrap(), Some(alloc::vec![1; bytes].into()));
+    let path = Path::new(path).unwrap();
+    let data = Some(alloc::vec![1; bytes].into());
     Update::Write(WriteOp::Create {
         path,
         data,
@@ -84,7 +85,8 @@ fn large_writes_wait_at_every_server_for_the_snapshot_of_a_voter_and_small_ones_
 #[test]
 fn writes_of_a_session_keep_their_order_and_together_wait_a_part_of_its_timeout() {
     let mut world = World::new(&[]);
-    let (server, secret) = (world.follower(), SessionSecret([7; 16]));
+    let server = world.follower();
+    let secret = SessionSecret([7; 16]);
     world.press(server);
     let opened = world.request(server, Update::OpenSession { timeout_ms: 2_000, secret });
     let Some(Ok(Reply::Session { id, .. })) = opened else { panic!("{opened:?}") };
@@ -107,7 +109,9 @@ fn writes_of_a_session_keep_their_order_and_together_wait_a_part_of_its_timeout(
 fn share_holds_against_writes_that_do_not_wait() {
     for choose in [World::leader, World::follower] {
         let mut world = World::new(&[]);
-        let (pressed, leader, follower) = (choose(&world), world.leader(), world.follower());
+        let pressed = choose(&world);
+        let leader = world.leader();
+        let follower = world.follower();
         world.disconnect(world.ids().into_iter().find(|id| ![leader, follower].contains(id)).unwrap());
         world.press(pressed);
         let tags = (2..8).map(|name| world.hold(leader, overwrite(name))).collect::<Vec<_>>();
@@ -133,7 +137,8 @@ fn share_holds_against_writes_that_do_not_wait() {
 fn large_writes_that_wait_do_not_make_the_server_busy_and_are_bounded() {
     for (order, released) in [(Order::None, 2), (Order::Fifo, 0)] {
         let mut world = World::new(&[]);
-        let (server, update) = (world.leader(), set(2, Some(alloc::vec![1; 900_000].into())));
+        let server = world.leader();
+        let update = set(2, Some(alloc::vec![1; 900_000].into()));
         world.press(world.follower());
         for outbox in (100..200).map(OutboxId) {
             let request = Request::new(update.clone(), Arc::new(Caller::anonymous()));

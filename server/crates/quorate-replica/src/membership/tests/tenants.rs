@@ -57,7 +57,8 @@ fn leader_without_tenants_gets_no_write_of_a_tenant() {
     }
     let caller = Arc::new(Caller { tenant: Some(tenant()), ..Caller::anonymous() });
     let delete = Update::DeleteTree { path: Path::new("/tenants/a/x").unwrap(), max: 1 };
-    let (tag, request) = (Tag(1_000), Request::new(delete, caller));
+    let tag = Tag(1_000);
+    let request = Request::new(delete, caller);
     world.step(ONE, Input::Client(ClientInput::Request { outbox: OUTBOX, tag, request }));
     world.settle();
     assert_eq!(code(world.take_answer(ONE, tag)), Some(Code::Unimplemented));

@@ -17,7 +17,8 @@ impl World {
 }
 
 pub(super) fn create_long() -> Update {
-    let (path, acl) = (format!("/{}", "x".repeat(PATH_BYTES_MAX)), quorate_types::Acl::OPEN.entries());
+    let path = format!("/{}", "x".repeat(PATH_BYTES_MAX));
+    let acl = quorate_types::Acl::OPEN.entries();
     let path = Path::new_long(path).unwrap();
     Update::Write(WriteOp::Create { path, data: None, acl, mode: CreateMode::Persistent, parents: false })
 }

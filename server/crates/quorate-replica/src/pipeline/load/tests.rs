@@ -25,7 +25,8 @@ fn tick_after(load: &mut Load, elapsed_ms: u64) {
 
 #[test]
 fn tenant_waits_for_replies_once_its_writes_fill_its_window() {
-    let (mut load, write) = (Load::default(), write_of("a"));
+    let mut load = Load::default();
+    let write = write_of("a");
     let mut writes = Vec::new();
     while !load.has_full_window(&tenant("a")) {
         writes.push(load.add_write(&write));
@@ -41,7 +42,8 @@ fn tenant_waits_for_replies_once_its_writes_fill_its_window() {
 
 #[test]
 fn tenant_may_have_as_many_writes_in_flight_as_are_answered_in_some_milliseconds() {
-    let (mut load, write) = (Load::default(), write_of("a"));
+    let mut load = Load::default();
+    let write = write_of("a");
     let mut fill_after = |answered: usize| {
         for _ in 0..answered {
             let write = load.add_write(&write);
@@ -73,14 +75,16 @@ fn tenant_has_fewer_writes_in_flight_while_others_use_the_server() {
         tick_after(&mut load, 50);
         load.tenants[&tenant("a")].window.unwrap()
     };
-    let (alone, shared) = (window_after(false), window_after(true));
+    let alone = window_after(false);
+    let shared = window_after(true);
     assert_eq!(alone * 3, shared * 10);
     assert_eq!(window_after(false), alone);
 }
 
 #[test]
 fn window_grows_even_if_writes_are_slow() {
-    let (mut load, write) = (Load::default(), write_of("a"));
+    let mut load = Load::default();
+    let write = write_of("a");
     let mut count = 0;
     for _ in 0..100 {
         let mut writes = Vec::new();
@@ -100,7 +104,8 @@ fn window_grows_even_if_writes_are_slow() {
 
 #[test]
 fn writes_that_cause_many_events_have_a_smaller_minimum_window() {
-    let (mut load, write) = (Load::default(), write_of("a"));
+    let mut load = Load::default();
+    let write = write_of("a");
     let mut fill_after = |(is_shared, event_bytes): (bool, usize)| {
         load.is_shared = is_shared;
         let answered = load.add_write(&write);
@@ -124,7 +129,8 @@ fn writes_that_cause_many_events_have_a_smaller_minimum_window() {
 
 #[test]
 fn time_behind_other_writes_does_not_enlarge_the_window() {
-    let (mut load, write) = (Load::default(), write_of("a"));
+    let mut load = Load::default();
+    let write = write_of("a");
     for latency_ms in iter::once(1).chain([100; 90]) {
         let [first, second] = [load.add_write(&write), load.add_write(&write)];
         load.now_ms += latency_ms;

@@ -5,7 +5,8 @@ use super::*;
 /// Creates a quota for the znode `top` and its descendants.
 fn create_quota(top: &str, limits: &'static str) -> Update {
     let path = path(&std::format!("/zookeeper/quota{top}/zookeeper_limits"));
-    let (data, acl) = (Some(Bytes::from_static(limits.as_bytes())), quorate_types::Acl::OPEN.entries());
+    let data = Some(Bytes::from_static(limits.as_bytes()));
+    let acl = quorate_types::Acl::OPEN.entries();
     Update::Write(WriteOp::Create { path, data, acl, mode: CreateMode::Persistent, parents: true })
 }
 

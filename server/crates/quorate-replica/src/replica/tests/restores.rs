@@ -169,7 +169,8 @@ fn restored_backup_leaves_epochs_for_later_elections() {
     for epoch in [max.next(), Epoch(Epoch::MAX.0 - 1), Epoch::MAX, Epoch(u32::MAX)] {
         let error = server.restore(Restore::Begin { backup: Zxid::new(epoch, 7) }).unwrap_err();
         assert_eq!(error.code(), Code::BadArguments);
-        let (names_epoch, names_max) = (format!("epoch {},", epoch.0), format!("limit is {},", max.0));
+        let names_epoch = format!("epoch {},", epoch.0);
+        let names_max = format!("limit is {},", max.0);
         assert!(error.detail().contains(&names_epoch) && error.detail().contains(&names_max), "{error}");
         assert_eq!(server.replica.tree().applied().epoch(), Epoch(1));
     }
@@ -208,7 +209,8 @@ fn idle_restore_is_aborted() {
 
 #[test]
 fn every_step_in_a_tenant_postpones_the_abort() {
-    let (backup, tenant) = (backup(3), TenantName::new("a").unwrap());
+    let backup = backup(3);
+    let tenant = TenantName::new("a").unwrap();
     let mut server = server();
     for change in [
         TenantChange::Create { name: tenant.clone(), limits: TenantLimits::default().into(), adopt: false },
@@ -275,7 +277,8 @@ fn restart_recovers_the_same_state_at_any_step_of_a_restore() {
     server.restore(Restore::Finish { id, digest: backup.digest }).unwrap();
     server.send(1, 2, create("/later", CreateMode::Persistent));
     server.sync_all();
-    let (digest, promise) = (server.replica.tree().digest(), server.promise);
+    let digest = server.replica.tree().digest();
+    let promise = server.promise;
     let restarted = Server::start(config(), server.log, promise, Zxid::ZERO);
     assert_eq!(restarted.replica.tree().digest(), digest);
     assert!(restarted.replica.status().history >= id, "watches cannot resume from before the restore");

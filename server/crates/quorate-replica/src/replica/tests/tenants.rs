@@ -50,8 +50,11 @@ fn open_session(server: &mut Server, caller: &Arc<Caller>) -> SessionId {
 #[test]
 fn session_is_used_only_in_its_tenant() {
     let mut server = server();
-    let (anonymous, a, b) = (Arc::new(Caller::anonymous()), member("a"), member("b"));
-    let (bound, unbound) = (open_session(&mut server, &a), open_session(&mut server, &anonymous));
+    let anonymous = Arc::new(Caller::anonymous());
+    let a = member("a");
+    let b = member("b");
+    let bound = open_session(&mut server, &a);
+    let unbound = open_session(&mut server, &anonymous);
     let check = |server: &mut Server, session, caller: &Arc<Caller>, is_valid: bool| {
         for op in [Op::from(LocalOp::Touch), delete("/missing").into()] {
             let is_refused = call(server, caller, session, op).is_err_and(|error| error.code() == Code::AuthFailed);
@@ -110,7 +113,8 @@ fn data_of_a_deleted_tenant_is_deleted_once_there_is_disk_space() {
 fn callers_without_tenant_are_served_while_tenants_fill_the_limits() {
     let mut server = server();
     let large_write = |caller: Arc<Caller>, at: String| {
-        let (data, acl) = (Some(Bytes::from(std::vec![0; 1_000_000])), quorate_types::Acl::OPEN.entries());
+        let data = Some(Bytes::from(std::vec![0; 1_000_000]));
+        let acl = quorate_types::Acl::OPEN.entries();
         let mode = CreateMode::Persistent;
         Request::new(WriteOp::Create { path: path(&at), data, acl, mode, parents: false }, caller)
     };

@@ -77,7 +77,8 @@ fn linearizable_read_is_answered_without_a_timeline_id() {
     // The leader makes the read wait for a zxid, the read index. The timeline that the client states does not apply to
     // that zxid, so the read must not be rejected. A standalone leader would answer without a read index.
     server.replica.cx.agreement.is_standalone = false;
-    let (timeline, consistency) = (TimelineClaim::WithoutId, Consistency::Linearizable);
+    let timeline = TimelineClaim::WithoutId;
+    let consistency = Consistency::Linearizable;
     server.request(1, 2, Request { timeline, consistency, ..request(get("/a")) });
     assert_eq!(server.take_replies(), [(2, None)]);
 }

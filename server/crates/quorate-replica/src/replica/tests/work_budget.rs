@@ -90,7 +90,8 @@ fn flush_is_due_once_the_budget_is_spent() {
     let reads: Vec<_> = core::iter::repeat_n(ReadOp::Exists { path: path("/none") }, MULTI_OPS_MAX).collect();
     check(LocalOp::MultiRead(reads.into()), 10);
     let [data, exists, children, persistent, recursive] = [(); 5].map(|()| std::vec![path("/large"); 200]);
-    let (since, checks_acls) = (Zxid::ZERO, true);
+    let since = Zxid::ZERO;
+    let checks_acls = true;
     let watches = quorate_types::PreviousWatches { since, data, exists, children, persistent, recursive, checks_acls };
     check(LocalOp::Watch(WatchOp::Restore(watches.into())), 5);
 }
@@ -147,7 +148,9 @@ fn large_count_is_exact_at_one_zxid_and_delays_no_other_client() {
         }
     }
     // Besides the children of `/large`, the root has this znode and three reserved ones as descendants.
-    let (large, all, ended) = (LARGE as u64, LARGE as u64 + 4, server.replica.tree().applied());
+    let large = LARGE as u64;
+    let all = LARGE as u64 + 4;
+    let ended = server.replica.tree().applied();
     assert_eq!(counts, [(10, began, large), (11, ended, all - 1), (20, ended, large - 1), (21, ended, all - 1)]);
     assert_eq!(server.replica.tree().view_count(), 0);
 }

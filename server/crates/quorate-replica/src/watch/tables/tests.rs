@@ -10,7 +10,9 @@ const TABLES: [Table; 3] = [Table::Data, Table::Child, Table::Recursive];
 
 /// Checks that the counts and the index by connection match the tables.
 fn check(tables: &Tables) {
-    let (mut count, mut recursive, mut watched) = (0, 0, BTreeSet::new());
+    let mut count = 0;
+    let mut recursive = 0;
+    let mut watched = BTreeSet::new();
     for (path, watchers) in tables.by_path.iter() {
         assert!(!watchers.is_empty(), "no watcher at {path}");
         for watching in [&watchers.data, &watchers.child, &watchers.recursive] {
@@ -49,7 +51,9 @@ fn counts_and_indexes_match_the_tables() {
     };
     let mut triggered = Vec::new();
     for _ in 0..5_000 {
-        let (outbox, path, table) = (OutboxId(draw(4) as u64), PATHS[draw(5)], TABLES[draw(3)]);
+        let outbox = OutboxId(draw(4) as u64);
+        let path = PATHS[draw(5)];
+        let table = TABLES[draw(3)];
         let modes = match (table, draw(3)) {
             (Table::Recursive, _) => Modes::PERSISTENT,
             (_, 0) => Modes::STANDARD,

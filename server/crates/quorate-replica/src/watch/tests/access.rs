@@ -68,7 +68,8 @@ fn only_affected_watches_end_in_each_phase() {
 
 #[test]
 fn missing_and_forbidden_are_two_answers() {
-    let (mut world, watch) = (World::with_default_config(), reporting(Node, "/a", None));
+    let mut world = World::with_default_config();
+    let watch = reporting(Node, "/a", None);
     world.create_watch(1, &anyone(), &watch);
     world.txn(&[create_with("/a", "", &only("ann"))]);
     assert_eq!(ends(&mut world), "1 NO_AUTH");

@@ -35,7 +35,8 @@ fn reads_initial_states_and_live_and_past_events_share_a_large_value() {
 
 #[test]
 fn value_counts_as_kept_once_and_while_only_readers_have_it() {
-    let (mut world, value) = (World::new(100_000, WatchConfig::default()), "x".repeat(10_000));
+    let mut world = World::new(100_000, WatchConfig::default());
+    let value = "x".repeat(10_000);
     let kept = |world: &mut World| {
         world.log.clear();
         crate::memory::kept_bytes(&world.tree, world.watches.history())

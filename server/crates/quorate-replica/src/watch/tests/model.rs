@@ -234,7 +234,9 @@ impl Client {
 impl Run {
     fn new(history_bytes: usize, config: WatchConfig) -> Run {
         let world = World::new(history_bytes, config);
-        let (clients, ended, unread) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+        let clients = BTreeMap::new();
+        let ended = BTreeMap::new();
+        let unread = BTreeMap::new();
         let mut run = Run { world, states: BTreeMap::new(), clients, ended, unread, config };
         run.record_state();
         run

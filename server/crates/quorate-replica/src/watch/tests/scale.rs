@@ -63,7 +63,8 @@ fn long_history(count: u64, config: WatchConfig) -> World {
 /// Executes slices of work until all watches have caught up. Returns the number of slices, and the number of events of
 /// each outbox.
 fn catch_up(world: &mut World) -> (usize, BTreeMap<OutboxId, usize>) {
-    let (mut slices, mut counts) = (0, BTreeMap::new());
+    let mut slices = 0;
+    let mut counts = BTreeMap::new();
     loop {
         let has_more = world.work();
         slices += 1;

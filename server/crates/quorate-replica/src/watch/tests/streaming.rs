@@ -84,7 +84,10 @@ fn options_select_kinds_and_data_of_events() {
     check(|_| {}, &["1: w7 events@1 +/a", "1: w7 events@2 =/a", "1: w7 events@3 -/a"]);
     check(|watch| watch.with_data = true, &["1: w7 events@1 +/a=x", "1: w7 events@2 =/a=y", "1: w7 events@3 -/a"]);
     check(
-        |watch| (watch.with_data, watch.with_previous_data) = (true, true),
+        |watch| {
+            watch.with_data = true;
+            watch.with_previous_data = true;
+        },
         &["1: w7 events@1 +/a=x", "1: w7 events@2 =/a=y<x", "1: w7 events@3 -/a<y"],
     );
     check(
@@ -110,7 +113,8 @@ fn watch_resumes_after_the_last_seen_change() {
         assert_eq!(world.take_lines(), expected, "after ({counter},{index})");
     };
     let whole = u32::MAX;
-    let (caught_up, last) = ("1: w7 progress@5", "1: w7 events@6 -/a/b/c");
+    let caught_up = "1: w7 progress@5";
+    let last = "1: w7 events@6 -/a/b/c";
     check(5, whole, &["1: w7 created@5", last]);
     check(5, 2, &["1: w7 created@4", caught_up, last]);
     check(5, 1, &["1: w7 created@4", "1: w7 events@5 =/a/b/c", caught_up, last]);

@@ -36,7 +36,8 @@ fn create_tenant(name: &str, limits: TenantLimits) -> Update {
 }
 
 fn create(at: &str) -> WriteOp {
-    let (path, acl) = (path(at), Acl::OPEN.entries());
+    let path = path(at);
+    let acl = Acl::OPEN.entries();
     WriteOp::Create { path, data: None, acl, mode: CreateMode::Persistent, parents: false }
 }
 
@@ -334,7 +335,8 @@ fn watches_of_a_tenant_are_limited() {
     let limits = TenantLimits { watches: Some(2), ..TenantLimits::default() };
     world.decide(create_tenant("a", limits));
     world.decide(create("/tenants/a/x"));
-    let (caller, get) = (member("a"), ReadOp::Get { path: path("/tenants/a/x") });
+    let caller = member("a");
+    let get = ReadOp::Get { path: path("/tenants/a/x") };
     world.create_watch(1, &caller, &spec(1, Recursive, "/tenants/a"));
     world.read(2, &caller, &get).unwrap();
     world.read(2, &caller, &get).unwrap();
@@ -367,7 +369,8 @@ fn watches_of_a_tenant_are_limited() {
 fn watches_with_long_paths_count_several_times() {
     let mut world = World::with_default_config();
     world.decide(create_tenant("a", TenantLimits { watches: Some(9), ..TenantLimits::default() }));
-    let (caller, long) = (member("a"), alloc::format!("/tenants/a/{:04000}", 1));
+    let caller = member("a");
+    let long = alloc::format!("/tenants/a/{:04000}", 1);
     world.create_watch(1, &caller, &spec(1, Node, &long));
     world.read(2, &caller, &ReadOp::Exists { path: path(&long) }).unwrap();
     assert_eq!(counted(&world), 8);
@@ -408,7 +411,8 @@ fn watches_from_before_the_authentication_count_for_the_tenant() {
 fn watches_start_again_after_a_restore_that_is_aborted_or_loses_its_leader() {
     for is_aborted in [true, false] {
         let mut world = world();
-        let (mut encoder, digest) = (quorate_tree::SnapshotEncoder::new(&mut world.tree), world.tree.digest());
+        let mut encoder = quorate_tree::SnapshotEncoder::new(&mut world.tree);
+        let digest = world.tree.digest();
         let backup = core::iter::from_fn(|| encoder.next_chunk(&world.tree, 4096)).flatten().collect();
         encoder.close(&mut world.tree);
         world.operate(2, &super_user(), &persistent_recursive("/")).unwrap().unwrap();

@@ -57,7 +57,8 @@ enum Action {
 }
 
 fn actions() -> impl Strategy<Value = Vec<Action>> {
-    let (outbox, at) = (0..3u64, 0..PATHS.len());
+    let outbox = 0..3u64;
+    let at = 0..PATHS.len();
     let action = prop_oneof![
         6 => (0..8u8, at.clone(), any::<bool>())
             .prop_map(|(kind, at, is_secret)| Action::Change { kind, at, is_secret }),
@@ -115,7 +116,8 @@ fn expect(rows: &mut Vec<Row>, change: &Change) -> Vec<String> {
 fn add_watch(world: &mut World, rows: &mut Vec<Row>, outbox: u64, kind: u8, at: &'static str) {
     let exists = world.tree.stat(at).is_some();
     let may_read = world.tree.acl(at).is_none_or(|acl| acl.is_open() || outbox == 2);
-    let (after, children_of) = (String::new(), path(at));
+    let after = String::new();
+    let children_of = path(at);
     let (op, registered): (ReadOp, &[(bool, Mode)]) = match kind {
         0 if exists && may_read => (ReadOp::Get { path: path(at) }, &[(true, Mode::Standard)]),
         0 => (ReadOp::Get { path: path(at) }, &[]),
@@ -178,7 +180,8 @@ proptest! {
 
     #[test]
     fn events_match_the_model_of_zookeeper(actions in actions()) {
-        let (mut world, mut rows) = (World::with_default_config(), Vec::new());
+        let mut world = World::with_default_config();
+        let mut rows = Vec::new();
         for action in actions {
             let before = world.log.len();
             let mut expected = Vec::new();
@@ -209,7 +212,7 @@ proptest! {
             prop_assert_eq!(world.take_lines(), expected);
             prop_assert_eq!(world.watches.count(), rows.len());
         }
-        (0..3).for_each(|outbox| world.close(outbox));
+        for outbox in 0..3 { world.close(outbox); }
         prop_assert_eq!(world.watches.count(), 0);
     }
 }

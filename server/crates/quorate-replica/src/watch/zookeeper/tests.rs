@@ -183,7 +183,8 @@ fn ephemerals_deleted_with_their_session_trigger_watches() {
     let mut world = World::with_default_config();
     let id = SessionId(9);
     world.txn(&[create("/e")]);
-    let (secret, tenant) = (SessionSecret::default(), TenantId::NONE);
+    let secret = SessionSecret::default();
+    let tenant = TenantId::NONE;
     world.apply(TxnBody::OpenSession { id, timeout_ms: 1_000, secret, tenant });
     let ephemeral = |name: &str, parent_creations| TxnOp::Create {
         path: name.into(),

@@ -116,7 +116,8 @@ impl Fixture {
 
     /// Calls `idle` until space is reported. Returns the reports of each call.
     fn idle_until_not_low(&mut self) -> Vec<DiskInput> {
-        let (mut reports, mut steps) = (Vec::new(), 0);
+        let mut reports = Vec::new();
+        let mut steps = 0;
         while self.work.is_low() {
             reports.extend(self.idle().inputs);
             steps += 1;

@@ -35,7 +35,8 @@ fn read() -> Op {
 
 /// A write of `bytes` bytes.
 fn write(bytes: usize) -> Op {
-    let (path, data) = (Path::root(), Some(vec![0_u8; bytes - 1].into()));
+    let path = Path::root();
+    let data = Some(vec![0_u8; bytes - 1].into());
     WriteOp::SetData { path, data, precondition: Default::default(), create: None }.into()
 }
 
@@ -92,7 +93,8 @@ async fn requests_that_cannot_be_refused_get_a_place() {
 #[test]
 fn traffic_of_a_tenant_is_shared() {
     let all = Traffic::new(Registry::default(), Flow::default());
-    let (shop, bank) = (all.of(&name("shop")), all.of(&name("bank")));
+    let shop = all.of(&name("shop"));
+    let bank = all.of(&name("bank"));
     assert!(Arc::ptr_eq(&shop, &all.of(&name("shop"))) && !Arc::ptr_eq(&shop, &bank));
     shop.count_served(Cost { requests: 2, written_bytes: 7 });
     assert_eq!(all.of(&name("shop")).counts().served, Cost { requests: 2, written_bytes: 7 });

@@ -41,10 +41,12 @@ impl AgreementMetrics {
     pub(super) fn register(registry: &mut Registry) -> AgreementMetrics {
         let roles: Family<RoleLabel, Gauge> = Family::default();
         registry.register("role", "Role of this server: 1 for the current one", roles.clone());
-        let (elections, terms_led) = (Counter::default(), Counter::default());
+        let elections = Counter::default();
+        let terms_led = Counter::default();
         registry.register("elections", "Elections that this server has started", elections.clone());
         registry.register("terms_led", "Epochs in which this server became leader", terms_led.clone());
-        let (help, silence_limit_seconds) = ("Time after which a silent server counts as lost", Gauge::default());
+        let help = "Time after which a silent server counts as lost";
+        let silence_limit_seconds = Gauge::default();
         registry.register_with_unit("silence_limit", help, Unit::Seconds, silence_limit_seconds.clone());
         AgreementMetrics {
             silence_limit_seconds,
@@ -71,7 +73,9 @@ impl AgreementMetrics {
         for ((role, _), gauge) in ROLES.iter().zip(&self.roles) {
             gauge.set(i64::from(*role == current));
         }
-        self.leads_since.lock().take_if(|_| current != Role::Leading);
+        if current != Role::Leading {
+            *self.leads_since.lock() = None;
+        }
     }
 
     pub(crate) fn election_started(&self) {

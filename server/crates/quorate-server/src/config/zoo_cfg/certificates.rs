@@ -26,7 +26,8 @@ pub(super) fn api_files(properties: &Properties) -> Result<Option<TlsFiles>, Str
 /// Returns the certificates for connections between servers.
 pub(super) fn peer_files(properties: &Properties) -> Result<PeerTlsFiles, String> {
     let store = |name: &str| find_store(properties, name).ok_or_else(|| format!("sslQuorum needs {name}.location"));
-    let (keys, ca) = (store("ssl.quorum.keyStore")?, store("ssl.quorum.trustStore")?);
+    let keys = store("ssl.quorum.keyStore")?;
+    let ca = store("ssl.quorum.trustStore")?;
     let verifies_callers =
         properties.get("ssl.quorum.clientHostnameVerification").is_some_and(|value| value.eq_ignore_ascii_case("true"));
     let name_check =

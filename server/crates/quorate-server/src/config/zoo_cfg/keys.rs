@@ -363,7 +363,9 @@ pub(super) fn support_of(key: &str) -> Option<KeySupport> {
 /// # Errors
 /// Lists the keys whose values cannot be ignored safely.
 pub(super) fn warnings(properties: &Properties) -> Result<Vec<String>, String> {
-    let (mut warnings, mut rejected, mut internal) = (Vec::new(), Vec::new(), Vec::new());
+    let mut warnings = Vec::new();
+    let mut rejected = Vec::new();
+    let mut internal = Vec::new();
     for (key, value) in properties {
         // Java parses an empty flag as false.
         let is_one_of = |values: &[&str]| {

@@ -62,7 +62,9 @@ fn principal_names(properties: &Properties, warnings: &mut Vec<String>) -> Princ
 /// Returns warnings for a server with an auth file, which replaces the users of SASL and their rights.
 pub(super) fn auth_file_warnings(properties: &Properties, logins: &Logins) -> Vec<String> {
     let mut warnings = Vec::new();
-    if let Some(file) = text(properties, JAAS).filter(|_| logins.sasl_users.is_some()) {
+    if let Some(file) = text(properties, JAAS)
+        && logins.sasl_users.is_some()
+    {
         warnings.push(format!(
             "the users in {file} ({JAAS}) can log in only if `sasl_users` in the auth file names a file with them"
         ));

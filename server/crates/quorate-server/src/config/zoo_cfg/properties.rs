@@ -94,7 +94,7 @@ fn unescape(text: &str) -> Result<String, String> {
 fn utf16_unit(letters: &mut std::str::Chars<'_>) -> Result<u16, String> {
     let digits: String = letters.by_ref().take(4).collect();
     let is_whole = digits.len() == 4 && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
-    let unit = u16::from_str_radix(&digits, 16).ok().filter(|_| is_whole);
+    let unit = if is_whole { u16::from_str_radix(&digits, 16).ok() } else { None };
     unit.ok_or_else(|| format!("\\u{digits} is not a character: use four hexadecimal digits"))
 }
 

@@ -21,7 +21,8 @@ pub(super) fn resolve(properties: &mut Properties, file: &Path) -> Option<String
     let absolute = |path: &Path| std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     let in_working_dir = absolute(Path::new(&data_dir));
     let elsewhere = usual_working_dirs(&absolute(file)).into_iter().find(|dir| has_server(&dir.join(&data_dir)));
-    let Some(base) = elsewhere.filter(|_| !has_server(&in_working_dir)) else {
+    let base = if has_server(&in_working_dir) { None } else { elsewhere };
+    let Some(base) = base else {
         let in_working_dir = in_working_dir.display();
         return Some(format!(
             "dataDir={data_dir} depends on the working directory, so a start elsewhere may find an empty tree: write \
@@ -31,7 +32,8 @@ pub(super) fn resolve(properties: &mut Properties, file: &Path) -> Option<String
     for (_, path) in properties.iter_mut().filter(|(key, path)| KEYS.contains(&key.as_str()) && is_relative(path)) {
         *path = base.join(&*path).display().to_string();
     }
-    let (found, in_working_dir) = (base.join(&data_dir), in_working_dir.display());
+    let found = base.join(&data_dir);
+    let in_working_dir = in_working_dir.display();
     let found = found.display();
     Some(format!("dataDir={data_dir} counts as {found}, because {in_working_dir} has no data: write dataDir={found}"))
 }

@@ -275,7 +275,8 @@ fn refuses_to_start_beside_data_that_was_not_imported() {
     fs::write(format!("{zookeeper_dir}/snapshot.0"), "").unwrap();
     config_dir.resolve(&[]);
     fs::write(format!("{zookeeper_dir}/log.1"), "").unwrap();
-    let (data, error) = (config_dir.data(), config_dir.error(&[]));
+    let data = config_dir.data();
+    let error = config_dir.error(&[]);
     assert!(error.contains(&format!("quorate import-zookeeper {data} --data-dir {data}/quorate`")), "{error}");
     config_dir.resolve(&["--leave-zookeeper-data"]);
     fs::create_dir(format!("{data}/quorate")).unwrap();

@@ -100,14 +100,14 @@ impl Translation {
         let plain = self.plain_address(own_server)?;
         let secure = self.address("secureClientPort", "secureClientPortAddress")?;
         let (_, client_port) = *plain.as_ref().or(secure.as_ref()).ok_or("clientPort is missing")?;
-        let grpc_port = client_port.checked_add(GRPC_PORT_OFFSET).filter(|_| client_port != 0).unwrap_or(0);
+        let grpc_port = if client_port == 0 { 0 } else { client_port.checked_add(GRPC_PORT_OFFSET).unwrap_or(0) };
         let [plain, secure] = [plain, secure].map(|address| address.map(|(host, port)| join(&host, port)));
         self.warn_about_servers(&servers);
         let http = self.http_address()?;
         let log_dir = self.text("dataLogDir").map(PathBuf::from);
         let unimported = UnimportedData::find(&data_dir, log_dir.as_deref());
         let peer = match self.flag("quorumListenOnAllIPs")? {
-            Some(true) => own_server.filter(|_| id.is_some()).map(|own_server| join(&all_addresses(), own_server.port)),
+            Some(true) if id.is_some() => own_server.map(|own_server| join(&all_addresses(), own_server.port)),
             _ => None,
         };
         let settings = self.into_settings_with_zookeepers_defaults()?;
@@ -160,7 +160,8 @@ impl Translation {
         let sync_limit_ms =
             self.positive("syncLimit")?.map(|limit| limit.saturating_mul(ms_per_tick) / SYNC_LIMIT_DIVISOR);
         let kib_to_size = |kib: Option<u64>| kib.map(|kib| Size(kib.saturating_mul(1024)));
-        let (snapshot_kib, segment_kib) = (self.positive("snapSizeLimitInKb")?, self.positive("txnLogSizeLimitInKb")?);
+        let snapshot_kib = self.positive("snapSizeLimitInKb")?;
+        let segment_kib = self.positive("txnLogSizeLimitInKb")?;
         let timeouts = u64::from(SESSION_TIMEOUT_MS_MIN)..=u64::from(HIGHEST_SESSION_TIMEOUT_MS);
         let [min, max] = ["minSessionTimeout", "maxSessionTimeout"].map(|key| {
             let timeout = self.positive(key)?;

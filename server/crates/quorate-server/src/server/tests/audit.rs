@@ -53,7 +53,8 @@ async fn changes_and_denials_have_lines_without_secrets() {
     let inbox = server.handles().inbox.clone();
     let call = async |op: Op, name: &str| inbox.call(Request::new(op, user(name))).await.response;
     let path = || ZnodePath::new("/a").unwrap();
-    let (data, precondition) = (None, Precondition::None);
+    let data = None;
+    let precondition = Precondition::None;
     let create = WriteOp::Create {
         path: path(),
         data: None,

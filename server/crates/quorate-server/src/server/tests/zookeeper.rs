@@ -100,7 +100,8 @@ impl Client {
         frame::put(&mut out, |out| request.encode(out));
         self.stream.write_all(&out).await.unwrap();
         let response = ConnectResponse::decode(&self.message().await?).unwrap();
-        (self.session, self.password) = (response.session_id, response.password);
+        self.session = response.session_id;
+        self.password = response.password;
         Some(response)
     }
 
@@ -200,7 +201,8 @@ fn set<'a>(path: &'a str, data: &'a [u8], version: i32) -> Request<'a> {
 #[tokio::test]
 async fn client_can_create_read_watch_and_change_znodes() {
     let server = TestServer::start(ZooKeeperSettings::default()).await;
-    let (mut first_client, mut second_client) = (server.connect().await, server.connect().await);
+    let mut first_client = server.connect().await;
+    let mut second_client = server.connect().await;
     assert_eq!(first_client.call(create("/a", 0)).await, "Path(\"/a\")");
     assert_eq!(first_client.call(create("/a", 0)).await, "error -110");
     assert_eq!(first_client.call(get("/a", true)).await, "Some(\"x\")");
@@ -286,7 +288,9 @@ async fn session_moves_only_with_its_password() {
 async fn identities_at_the_time_of_an_event_decide_who_gets_it() {
     let server = TestServer::start(ZooKeeperSettings::default()).await;
     let auth = || Request::Auth { kind: 0, scheme: "digest".into(), credentials: Some(b"a:b") };
-    let (mut owner, mut other, mut creator) = (server.connect().await, server.connect().await, server.connect().await);
+    let mut owner = server.connect().await;
+    let mut other = server.connect().await;
+    let mut creator = server.connect().await;
     for client in [&mut owner, &mut other] {
         assert_eq!(client.call(Request::Exists { path: "/n".into(), watch: true }).await, "error -101");
     }
@@ -304,7 +308,8 @@ async fn identities_at_the_time_of_an_event_decide_who_gets_it() {
 #[tokio::test]
 async fn session_expires_if_the_ensemble_has_lost_what_its_client_has_seen() {
     let server = TestServer::start(ZooKeeperSettings::default()).await;
-    let (mut client, mut other) = (server.connect().await, server.connect().await);
+    let mut client = server.connect().await;
+    let mut other = server.connect().await;
     assert_eq!(client.call(create("/e", 1)).await, "Path(\"/e\")");
     // Only the right password ends the session, and with it the ephemeral.
     for (session, password, ephemeral) in [
@@ -330,7 +335,8 @@ async fn watch_restored_with_a_negative_zxid_reports_the_last_change() {
     let server = TestServer::start(ZooKeeperSettings::default()).await;
     let mut client = server.connect().await;
     assert_eq!(client.call(create("/a", 0)).await, "Path(\"/a\")");
-    let (relative_zxid, data) = (Zxid(-1_i64 as u64), vec!["/a".into()]);
+    let relative_zxid = Zxid(-1_i64 as u64);
+    let data = vec!["/a".into()];
     let watches = quorate_jute::request::SetWatches { relative_zxid, data, ..Default::default() };
     assert_eq!(client.call(Request::SetWatches(watches)).await, "event 3 /a");
     assert_eq!(client.receive(OpCode::SetWatches).await, "Empty");

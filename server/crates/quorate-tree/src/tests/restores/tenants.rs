@@ -37,7 +37,8 @@ fn ensemble_with_tenants() -> TestEnsemble {
         ensemble.must(create_as(&format!("/tenants/{tenant}/e"), CreateMode::Ephemeral));
         ensemble.must(create(&format!("/tenants/{tenant}/x")));
         ensemble.must(create(&format!("/tenants/{tenant}/x/y")));
-        (ensemble.caller, ensemble.session) = (Caller::anonymous(), SessionId::NONE);
+        ensemble.caller = Caller::anonymous();
+        ensemble.session = SessionId::NONE;
     }
     ensemble.run(&set_suspended("a", true)).unwrap();
     ensemble
@@ -124,8 +125,10 @@ proptest! {
         let mut ensemble = ensemble_with_tenants();
         present.iter().for_each(|step| { ensemble.run_step(step); });
         ensemble.apply_all();
-        (ensemble.caller, ensemble.session) = (Caller::anonymous(), SessionId::NONE);
-        let (outside, tenant) = (ensemble.content_outside(), ensemble.leader.tenants().get(&name("a")).unwrap().id);
+        ensemble.caller = Caller::anonymous();
+        ensemble.session = SessionId::NONE;
+        let outside = ensemble.content_outside();
+        let tenant = ensemble.leader.tenants().get(&name("a")).unwrap().id;
         let other_sessions = |tree: &Tree| tree.sessions().filter(|open| open.tenant != tenant).collect::<Vec<_>>();
         let sessions = other_sessions(&ensemble.leader);
         let everything = content(&mut ensemble.leader);
@@ -205,7 +208,8 @@ proptest! {
 
 #[test]
 fn parts_are_limited_and_limits_of_the_tenant_do_not_apply() {
-    let (mut source, mut ensemble) = (TestEnsemble::new(), ensemble_with_tenants());
+    let mut source = TestEnsemble::new();
+    let mut ensemble = ensemble_with_tenants();
     source.must(create("/a"));
     for number in 0..2_500 {
         source.must(create(&format!("/a/{number}")));
@@ -213,7 +217,8 @@ fn parts_are_limited_and_limits_of_the_tenant_do_not_apply() {
     let backup = Backup::of(&mut source);
     let limits = TenantLimits { znodes: Some(10), bytes: Some(10), ..TenantLimits::default() };
     let change = |suspended| {
-        let (name, limits) = (name("a"), Some(limits.into()));
+        let name = name("a");
+        let limits = Some(limits.into());
         Update::Tenant(TenantChange::Update { name, limits, suspended, if_mzxid: None })
     };
     ensemble.run(&change(None)).unwrap();
@@ -238,7 +243,8 @@ fn parts_are_limited_and_limits_of_the_tenant_do_not_apply() {
 
 #[test]
 fn sequence_numbers_continue_and_lifetimes_begin_again() {
-    let (mut source, mut ensemble) = (TestEnsemble::new(), ensemble_with_tenants());
+    let mut source = TestEnsemble::new();
+    let mut ensemble = ensemble_with_tenants();
     let sequential = |root: &str| create_as(&format!("{root}/"), CreateMode::PersistentSequential);
     source.must(create("/a"));
     source.must(sequential("/a"));
@@ -329,7 +335,8 @@ fn tenant_has_no_paths_above_the_limits_of_the_leader() {
 
     let mut source = TestEnsemble::new();
     for depth in [PATH_COMPONENTS_MAX / 2, PATH_COMPONENTS_MAX] {
-        let (path, mode) = (to_path(&"/x".repeat(depth)), CreateMode::Persistent);
+        let path = to_path(&"/x".repeat(depth));
+        let mode = CreateMode::Persistent;
         source.must(WriteOp::Create { path, data: None, acl: open_acl(), mode, parents: true });
     }
     let backup = Backup::of(&mut source);
@@ -381,7 +388,8 @@ fn restored_tenant_gets_its_own_id_before_it_has_sessions() {
             ensemble.run(&create_tenant(tenant)).unwrap();
             ensemble
         });
-        let (backup, zxid) = (Backup::of(&mut source), source.leader.applied());
+        let backup = Backup::of(&mut source);
+        let zxid = source.leader.applied();
         let id = ensemble.begin(zxid);
         ensemble.send(id, &backup.bytes, 5_000).unwrap();
         ensemble.step(Restore::Finish { id, digest: backup.digest }).unwrap();
@@ -390,7 +398,8 @@ fn restored_tenant_gets_its_own_id_before_it_has_sessions() {
 
         ensemble.caller = Caller { tenant: Some(name("b")), ..Caller::anonymous() };
         let session = ensemble.open_session();
-        (ensemble.caller, ensemble.session) = (Caller::anonymous(), SessionId::NONE);
+        ensemble.caller = Caller::anonymous();
+        ensemble.session = SessionId::NONE;
         if is_resumed {
             ensemble.run(&set_suspended("a", false)).unwrap();
         } else {

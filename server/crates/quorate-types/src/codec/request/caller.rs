@@ -27,11 +27,15 @@ pub(super) fn put_caller(out: &mut Vec<u8>, Caller { identities, scopes, tenant 
         codec::put_text(out, scheme);
         codec::put_text(out, id);
     };
-    identities.iter().for_each(|identity| put(&identity.scheme, &identity.id));
+    for identity in identities {
+        put(&identity.scheme, &identity.id);
+    }
     if let Some(tenant) = tenant {
         put(TENANT_SCHEME, tenant.as_str());
     }
-    scope.names().for_each(|name| put(SCOPE_SCHEME, name));
+    for name in scope.names() {
+        put(SCOPE_SCHEME, name);
+    }
 }
 
 pub(super) fn read_caller(reader: &mut Reader) -> Result<Caller, DecodeError> {
@@ -42,7 +46,8 @@ pub(super) fn read_caller(reader: &mut Reader) -> Result<Caller, DecodeError> {
     }
     let mut caller = Caller::new(Vec::with_capacity(count));
     for _ in 0..count {
-        let (scheme, id) = (reader.text()?, reader.text()?);
+        let scheme = reader.text()?;
+        let id = reader.text()?;
         match scheme.as_str() {
             TENANT_SCHEME => caller.tenant = Some(tenant_name(&id)?),
             SCOPE_SCHEME => {

@@ -27,7 +27,9 @@ pub(super) fn put_tenant_change(out: &mut Vec<u8>, change: &TenantChange) {
             out.put_u8(UPDATE_TENANT);
             codec::put_text(out, name.as_str());
             out.put_u8(u8::from(limits.is_some()));
-            limits.iter().for_each(|limits| put_limits(out, limits));
+            if let Some(limits) = limits {
+                put_limits(out, limits);
+            }
             out.put_u8(suspended.map_or(KEEP_STATE, u8::from));
             put_option_u64(out, if_mzxid.map(|zxid| zxid.0));
         }
@@ -75,9 +77,9 @@ pub(super) fn read_tenant_change(reader: &mut Reader) -> Result<TenantChange, De
 
 fn put_limits(out: &mut Vec<u8>, limits: &TenantLimits) {
     let TenantLimits { znodes, bytes, sessions, watches, streams, request_rate, write_rate } = *limits;
-    [znodes, bytes, sessions, watches, streams, request_rate, write_rate]
-        .into_iter()
-        .for_each(|limit| put_option_u64(out, limit));
+    for limit in [znodes, bytes, sessions, watches, streams, request_rate, write_rate] {
+        put_option_u64(out, limit);
+    }
 }
 
 fn read_limits(reader: &mut Reader) -> Result<TenantLimits, DecodeError> {

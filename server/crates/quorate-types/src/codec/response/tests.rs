@@ -25,7 +25,9 @@ fn any_member() -> impl Strategy<Value = MemberStatus> {
     let number = || prop::option::of(any::<u64>());
     (member, any::<(bool, bool)>(), number(), number(), number(), number()).prop_map(
         |((server, role, address, state), (is_amnesiac, is_synchronizing), zxid, behind, lag_ms, latency_ms)| {
-            let (server, address, zxid) = (ServerId(server), address.into(), zxid.map(Zxid));
+            let server = ServerId(server);
+            let address = address.into();
+            let zxid = zxid.map(Zxid);
             MemberStatus {
                 server,
                 role,

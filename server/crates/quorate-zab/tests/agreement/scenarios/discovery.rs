@@ -46,7 +46,8 @@ fn exhausted_counter_begins_new_epoch_in_place() {
     // ZOOKEEPER-1277: the counter overflowed into the bits of the epoch.
     let mut world = World::new(7, WorldConfig { counter_soft_max: 5, ..WorldConfig::of(&[1, 2, 3]) });
     let leader = start_and_settle(&mut world, &[ONE, TWO, THREE]);
-    let (mut proposed, lost) = (0, event_count(&world, "leader lost"));
+    let mut proposed = 0;
+    let lost = event_count(&world, "leader lost");
     while proposed < 60 {
         proposed += usize::from(world.propose(leader, b"payload").is_some());
         world.run(1);

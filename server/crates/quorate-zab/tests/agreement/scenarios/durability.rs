@@ -108,7 +108,8 @@ fn wiped_server_is_readmitted_by_new_epoch() {
     assert_eq!(start_and_settle(&mut world, &[ONE, TWO, THREE]), THREE);
     propose(&mut world, THREE, 5);
     settle(&mut world);
-    let (lost, epoch) = (event_count(&world, "leader lost"), world.zab(THREE).unwrap().epoch());
+    let lost = event_count(&world, "leader lost");
+    let epoch = world.zab(THREE).unwrap().epoch();
     crash(&mut world, &[ONE]);
     world.wipe(ONE);
     world.start(ONE);

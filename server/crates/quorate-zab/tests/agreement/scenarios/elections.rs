@@ -108,7 +108,8 @@ fn server_2_with_notifications(notifications: &[(ServerId, Notification)]) -> Za
         log_start: Zxid::ZERO,
         snapshot: None,
     };
-    let (mut zab, mut out) = (Zab::new(Config::new(TWO, Members::founding([ONE, TWO, THREE])), start), Vec::new());
+    let mut zab = Zab::new(Config::new(TWO, Members::founding([ONE, TWO, THREE])), start);
+    let mut out = Vec::new();
     zab.start(0, &mut out);
     zab.step(0, Input::LinkUp(ONE), &mut out);
     for (from, notification) in notifications {
@@ -120,7 +121,8 @@ fn server_2_with_notifications(notifications: &[(ServerId, Notification)]) -> Za
 fn vote_for(leader: ServerId) -> Notification {
     let vote = Vote { last: Zxid::ZERO, leader };
     let members = Members::founding([ONE, TWO, THREE]);
-    let (role, vote) = (Role::Looking, Some(vote));
+    let role = Role::Looking;
+    let vote = Some(vote);
     Notification {
         role,
         round: 1,
@@ -183,7 +185,8 @@ fn amnesiac_server_does_not_vote() {
         log_start: Zxid::ZERO,
         snapshot: None,
     };
-    let (mut zab, mut out) = (Zab::new(Config::new(TWO, Members::founding([TWO])), start), Vec::new());
+    let mut zab = Zab::new(Config::new(TWO, Members::founding([TWO])), start);
+    let mut out = Vec::new();
     zab.start(0, &mut out);
     zab.step(9_999, Input::Tick, &mut out);
     assert_eq!(zab.role(), Role::Looking, "even as the only member");
@@ -215,7 +218,8 @@ fn centre_of_a_star_recovers_the_longest_log() {
 
 /// Whether server 2 votes for itself, if server 1 has sent this and server 3 is unreachable.
 fn stands_with(notification: Notification) -> bool {
-    let (mut server, mut out) = (server_2_with_notifications(&[(ONE, notification)]), Vec::new());
+    let mut server = server_2_with_notifications(&[(ONE, notification)]);
+    let mut out = Vec::new();
     server.step(200, Input::Tick, &mut out);
     out.iter().any(
         |output| matches!(output, Output::Peer(PeerOutput::Notify { notification, .. }) if notification.vote.is_some()),
@@ -233,7 +237,8 @@ fn older_server_without_a_vote_may_still_vote() {
 #[test]
 fn server_follows_only_once_its_leader_is_in_its_round() {
     // An older release counts a follower as a vote only in its own round.
-    let (later, earlier) = (Notification { round: 5, ..vote_for(TWO) }, vote_for(THREE));
+    let later = Notification { round: 5, ..vote_for(TWO) };
+    let earlier = vote_for(THREE);
     let mut server = server_2_with_notifications(&[]);
     server.step(1, Input::LinkUp(THREE), &mut Vec::new());
     server.step(1, Input::Notified { from: ONE, notification: later }, &mut Vec::new());

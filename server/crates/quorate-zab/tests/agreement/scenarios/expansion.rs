@@ -165,7 +165,8 @@ pub(super) fn notification_from(from: ServerId, role: Role, members: &[ServerId]
 
 /// Returns why server 2 halts after these inputs; `None` if it does not.
 fn halt_after(inputs: impl IntoIterator<Item = (u64, Input)>) -> Option<Halt> {
-    let (mut zab, mut out) = (restarted_single_server(), Vec::new());
+    let mut zab = restarted_single_server();
+    let mut out = Vec::new();
     inputs.into_iter().for_each(|(now_ms, input)| zab.step(now_ms, input, &mut out));
     out.into_iter().find_map(|output| if let Output::Halt(halt) = output { Some(halt) } else { None })
 }

@@ -115,7 +115,8 @@ fn learner_without_polls_gets_no_digest() {
     world.config.first_release = vec![ONE];
     start(&mut world, &[ONE, TWO, THREE]);
     let id = settle(&mut world);
-    let (mut leader, mut out) = (world.zab(id).unwrap().clone(), Vec::new());
+    let mut leader = world.zab(id).unwrap().clone();
+    let mut out = Vec::new();
     leader.set_digest(Digest { zxid: leader.commit(), value: 7 });
     let older = leader.connection_with(ONE).unwrap();
     (0..500).for_each(|ms| leader.step(world.clock(id) + ms, Input::Tick, &mut out));

@@ -101,14 +101,17 @@ fn blank_server() -> Zab {
         log_start: Zxid::ZERO,
         snapshot: None,
     };
-    let (mut zab, mut out) = (Zab::new(Config::new(ONE, Members::founding([ONE, TWO])), start), Vec::new());
+    let mut zab = Zab::new(Config::new(ONE, Members::founding([ONE, TWO])), start);
+    let mut out = Vec::new();
     zab.start(0, &mut out);
     zab
 }
 
 fn notification_from(from: ServerId, founders: &[ServerId], is_blank: bool) -> Input {
     let members = Members::founding(founders.iter().copied());
-    let (role, vote, epoch) = (Role::Looking, None, None);
+    let role = Role::Looking;
+    let vote = None;
+    let epoch = None;
     Input::Notified {
         from,
         notification: Notification {
@@ -143,7 +146,8 @@ fn founders_of_another_ensemble_do_not_count() {
 fn server_with_data_prevents_new_ensemble() {
     // The founding voters may have been replaced long ago, and started again with their old configuration.
     let begins = |others: &[Input]| {
-        let (mut zab, mut out) = (blank_server(), Vec::new());
+        let mut zab = blank_server();
+        let mut out = Vec::new();
         others
             .iter()
             .chain([&notification_from(TWO, &[ONE, TWO], BLANK)])

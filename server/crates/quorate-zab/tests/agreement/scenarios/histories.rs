@@ -160,7 +160,8 @@ fn slow_snapshot_with_progress_does_not_time_out() {
     let config = WorldConfig { snapshot_pieces: (60, 60), ..WorldConfig::of(&[1, 2, 3]) };
     let limit_ms = config.timing.init_limit_ms;
     let mut world = server_1_needs_snapshot(config);
-    let (lost, began_ms) = (event_count(&world, "leader lost"), world.now_ms);
+    let lost = event_count(&world, "leader lost");
+    let began_ms = world.now_ms;
     world.start(ONE);
     assert!(world.run_until(20_000, World::is_settled));
     assert!(world.now_ms > began_ms + 2 * limit_ms, "the transfer was not slow");

@@ -129,8 +129,11 @@ fn foreign_learner_is_refused_without_a_notification() {
     crash(&mut world, &[ONE]);
     rest(&mut world);
     for (id, is_refused) in [(Some(77), true), (Some(2), false), (None, false)] {
-        let (mut leader, now_ms, mut out) = (world.zab(THREE).unwrap().clone(), world.clock(THREE), Vec::new());
-        let (connection, origin) = (ConnectionId(u64::MAX), Origin::Accepted);
+        let mut leader = world.zab(THREE).unwrap().clone();
+        let now_ms = world.clock(THREE);
+        let mut out = Vec::new();
+        let connection = ConnectionId(u64::MAX);
+        let origin = Origin::Accepted;
         leader.step(now_ms, Input::Connected { connection, peer: ONE, origin, features: Features::ALL }, &mut out);
         let message = Message::FollowerInfo {
             accepted_epoch: Epoch(1),
@@ -146,7 +149,9 @@ fn foreign_learner_is_refused_without_a_notification() {
 
 /// Whether a server halts when it hears that `others` have another id.
 fn halts_among(world: &World, id: ServerId, others: &[ServerId]) -> bool {
-    let (mut zab, now_ms, mut out) = (world.zab(id).unwrap().clone(), world.clock(id), Vec::new());
+    let mut zab = world.zab(id).unwrap().clone();
+    let now_ms = world.clock(id);
+    let mut out = Vec::new();
     for &from in others {
         let notification = Notification {
             role: Role::Looking,

@@ -97,7 +97,10 @@ fn vote_of_removed_server_does_not_change_election_round() {
     world.run(SETTLE_MS);
     assert_eq!(voters(&world, ONE), [ONE, TWO, THREE]);
     let vote = Some(Vote { last: Zxid(1 << 62), leader: ONE });
-    let (role, round, epoch, members) = (Role::Looking, 1_000, None, world.founding());
+    let role = Role::Looking;
+    let round = 1_000;
+    let epoch = None;
+    let members = world.founding();
     let stale = Notification {
         role,
         round,
@@ -297,7 +300,9 @@ fn old_configuration_alone_cannot_finish_discovery() {
     let vote = Some(Vote { last: world.servers[&TWO].disk.last().zxid, leader: TWO });
     for (from, to) in [(ONE, TWO), (FOUR, TWO), (FIVE, TWO), (TWO, ONE), (FOUR, ONE), (FIVE, ONE)] {
         let members = world.founding();
-        let (role, round, epoch) = (Role::Looking, 1_000, None);
+        let role = Role::Looking;
+        let round = 1_000;
+        let epoch = None;
         let forged = Notification {
             role,
             round,

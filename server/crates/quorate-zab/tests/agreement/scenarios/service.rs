@@ -72,7 +72,8 @@ fn replica_payloads_survive_new_epoch() {
 fn late_promise_does_not_end_connection() {
     let mut world = World::new(7, WorldConfig { counter_soft_max: 4, ..WorldConfig::of(&[1, 2, 3]) });
     assert_eq!(start_and_settle(&mut world, &[ONE, TWO, THREE]), THREE);
-    let (epoch, lost) = (world.zab(THREE).unwrap().epoch(), event_count(&world, "leader lost"));
+    let epoch = world.zab(THREE).unwrap().epoch();
+    let lost = event_count(&world, "leader lost");
     // The messages of server 1 are delayed. So its promise of the next epoch arrives when that epoch is over.
     world.network.block(ONE, THREE);
     for _ in 0..80 {

@@ -24,14 +24,17 @@ fn with_production_timing() -> World {
 /// Writes for `ms`. Returns the longest time without a new commit on any server.
 fn write(world: &mut World, ms: u64) -> u64 {
     let newest = |world: &World| world.ids().into_iter().filter_map(|id| Some(world.zab(id)?.commit())).max();
-    let (mut last, mut since, mut longest) = (newest(world), 0, 0);
+    let mut last = newest(world);
+    let mut since = 0;
+    let mut longest = 0;
     for passed in (0..ms).step_by(WRITE_EVERY_MS as usize) {
         if let Some(leader) = world.leader() {
             world.propose(leader, b"payload");
         }
         world.run(WRITE_EVERY_MS);
         if newest(world) != last {
-            (last, since) = (newest(world), passed);
+            last = newest(world);
+            since = passed;
         }
         longest = longest.max(passed - since);
     }

@@ -9,7 +9,8 @@ async fn audit_log_names_clients_but_no_passwords() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("audit.log");
     let server = TestServer::start_with(Settings { audit_log: Some(file.clone()), ..Settings::default() }).await;
-    let (mut alice, mut other) = (server.connect().await, server.connect().await);
+    let mut alice = server.connect().await;
+    let mut other = server.connect().await;
     let auth =
         |scheme: &'static str| Request::Auth { kind: 0, scheme: scheme.into(), credentials: Some(b"alice:secret") };
     assert_eq!(alice.call(auth("digest")).await, "Empty");

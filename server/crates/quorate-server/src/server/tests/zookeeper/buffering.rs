@@ -59,7 +59,8 @@ async fn pending_flush_is_completed_without_further_output() {
     let mut client = Client::open(listener.local_addr().unwrap()).await;
     let (stream, peer) = listener.accept().await.unwrap();
     let stream = BufferingStream { stream, buffer: BytesMut::new(), was_pending: false };
-    let (api, stop) = (server.server.zookeeper().clone(), CancellationToken::new());
+    let api = server.server.zookeeper().clone();
+    let stop = CancellationToken::new();
     let connection = Connection::new(Some(peer), &stop);
     tokio::spawn(async move { api.serve(stream, connection, None, stop).await });
     client.attach(0, &[0; 16], Zxid::ZERO).await.expect("a new session");

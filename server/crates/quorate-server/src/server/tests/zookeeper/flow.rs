@@ -48,7 +48,8 @@ impl TestServer {
 #[tokio::test]
 async fn client_whose_request_waits_gets_events_and_pings_and_keeps_its_session() {
     let server = TestServer::start(ZooKeeperSettings::default()).await;
-    let (mut client, mut other) = (server.connect_owner("/a").await, server.connect().await);
+    let mut client = server.connect_owner("/a").await;
+    let mut other = server.connect().await;
     let reservation = server.reserve(POOL_BYTES);
     client.send(&[get("/a", true), set("/a", &VALUE[..WAITING_BYTES], -1), Request::Ping]).await;
     assert_eq!(client.receive(OpCode::GetData).await, "Some(\"x\")");
@@ -97,7 +98,8 @@ async fn writers_take_turns_and_only_a_stalled_one_is_closed() {
 #[tokio::test]
 async fn requests_are_read_while_a_reply_waits_for_its_client() {
     let server = TestServer::start(ZooKeeperSettings::default()).await;
-    let (mut client, mut other) = (server.connect().await, server.connect().await);
+    let mut client = server.connect().await;
+    let mut other = server.connect().await;
     client.call(create("/a", 0)).await;
     client.call(set("/a", &VALUE, -1)).await;
     assert_eq!(other.call(Request::Exists { path: "/b".into(), watch: true }).await, "error -101");

@@ -79,7 +79,8 @@ async fn rejects_disabled_words_except_srvr() {
 async fn words_and_commands_report_the_same() {
     let server = TestServer::with_words(&["*"]).await;
     let client = server.connect_busy().await;
-    let (id, signed) = (format!("{:#x}", client.session), (client.session as i64).to_string());
+    let id = format!("{:#x}", client.session);
+    let signed = (client.session as i64).to_string();
 
     let cons = server.word("cons").await;
     let line = cons.lines().find(|line| line.contains("sid=")).unwrap();

@@ -19,7 +19,8 @@ fn reserve_ports() -> [TcpSocket; 2] {
 /// Starts two voters, and stops the second one.
 async fn start_and_lose_quorum() -> (TestServer, [TcpSocket; 2]) {
     let ports = reserve_ports();
-    let (first, second) = (start_voter(1, &ports, true).await, start_voter(2, &ports, true).await);
+    let first = start_voter(1, &ports, true).await;
+    let second = start_voter(2, &ports, true).await;
     let pause = || tokio::time::sleep(Duration::from_millis(20));
     while Client::open(first.address).await.attach(0, &[0; 16], Zxid::ZERO).await.is_none() {
         pause().await;
@@ -32,7 +33,8 @@ async fn start_and_lose_quorum() -> (TestServer, [TcpSocket; 2]) {
 }
 
 async fn start_voter(id: u8, ports: &[TcpSocket; 2], serves_read_only: bool) -> TestServer {
-    let (dir, free) = (tempfile::tempdir().unwrap(), || Some("127.0.0.1:0".to_owned()));
+    let dir = tempfile::tempdir().unwrap();
+    let free = || Some("127.0.0.1:0".to_owned());
     let members = format!("1={},2={}", ports[0].local_addr().unwrap(), ports[1].local_addr().unwrap());
     let settings = Settings {
         data_dir: Some(dir.path().to_owned()),

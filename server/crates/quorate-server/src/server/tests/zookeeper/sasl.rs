@@ -60,7 +60,8 @@ impl Client {
 #[tokio::test]
 async fn acls_can_name_users_of_sasl() {
     let server = TestServer::with_logins(&[]).await;
-    let (mut bob, mut other) = (server.connect().await, server.connect().await);
+    let mut bob = server.connect().await;
+    let mut other = server.connect().await;
     assert_eq!(bob.log_in("bob", "bobsecret").await, 0);
     assert_eq!(bob.call(Request::WhoAmI).await, r#"Identities([("ip", "127.0.0.1"), ("sasl", "bob")])"#);
     let acl = Some(vec![Acl { perms: 31, scheme: "sasl".into(), id: "bob".into() }]);
@@ -128,7 +129,8 @@ async fn repeated_failures_of_a_client_are_logged_once() {
         malformed.stream.write_all(&[0x7f, 0, 0, 0]).await.unwrap();
         assert_eq!(malformed.receive(OpCode::Ping).await, "closed");
     }
-    let (mut clients, mut refused) = (Vec::new(), 0);
+    let mut clients = Vec::new();
+    let mut refused = 0;
     while refused < 2 {
         let mut client = Client::open(server.address).await;
         refused += usize::from(client.attach(0, &[0; 16], Zxid::ZERO).await.is_none());

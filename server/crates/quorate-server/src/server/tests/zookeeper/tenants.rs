@@ -81,7 +81,8 @@ impl Tenants {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let client = Client::open(listener.local_addr().unwrap()).await;
         let (stream, peer) = listener.accept().await.unwrap();
-        let (api, stop) = (self.server.server.zookeeper().clone(), CancellationToken::new());
+        let api = self.server.server.zookeeper().clone();
+        let stop = CancellationToken::new();
         let identities = vec![Identity { scheme: "x509".to_owned(), id: subject.to_owned() }];
         let connection = Connection::new(Some(peer), &stop);
         tokio::spawn(async move { api.serve(stream, connection, Some(identities), stop).await });
@@ -136,7 +137,8 @@ async fn certificate_puts_connection_and_session_into_tenant() {
 async fn suspension_and_revocation_close_connections() {
     let tenants = Tenants::start().await;
     let [shop, bank] = ["shop", "bank"].map(|tenant| tenants.token(tenant));
-    let (mut in_shop, mut in_bank) = (tenants.connect(&shop).await, tenants.connect(&bank).await);
+    let mut in_shop = tenants.connect(&shop).await;
+    let mut in_bank = tenants.connect(&bank).await;
     tenants.change(suspend("shop")).await;
     assert_eq!(in_shop.receive(OpCode::Ping).await, "closed");
     assert_eq!(in_bank.call(Request::Ping).await, "Empty");

@@ -92,7 +92,8 @@ impl TestServer {
         tokio::spawn(async move {
             loop {
                 let (stream, peer) = listener.accept().await.unwrap();
-                let (api, stop) = (accepting.clone(), CancellationToken::new());
+                let api = accepting.clone();
+                let stop = CancellationToken::new();
                 let connection = Connection::new(Some(peer), &stop);
                 tokio::spawn(async move { api.serve(stream, connection, None, stop).await });
             }
@@ -160,7 +161,8 @@ async fn token_gives_identities_and_scopes() {
 async fn restored_watch_hides_changes_of_unreadable_znode() {
     let issuer = Issuer::new();
     let (server, _api) = TestServer::with_auth_file(&issuer, NOTHING).await;
-    let (mut alice, mut bob) = (server.connect().await, server.connect().await);
+    let mut alice = server.connect().await;
+    let mut bob = server.connect().await;
     for (client, subject) in [(&mut alice, "alice"), (&mut bob, "bob")] {
         let token = issuer.token(subject, "znode:read znode:write", HOUR_SECONDS);
         assert_eq!(client.call(add_auth("jwt", &token)).await, "Empty");
@@ -177,7 +179,8 @@ async fn restored_watch_hides_changes_of_unreadable_znode() {
 
 #[tokio::test]
 async fn invalid_token_fails_like_other_credentials() {
-    let (issuer, other) = (Issuer::new(), Issuer::new());
+    let issuer = Issuer::new();
+    let other = Issuer::new();
     let (server, _api) = TestServer::with_auth_file(&issuer, "[\"znode:read\"]").await;
     for token in ["", "nonsense", &other.token("alice", "znode:read", HOUR_SECONDS)] {
         let mut client = server.connect().await;
@@ -190,7 +193,8 @@ async fn invalid_token_fails_like_other_credentials() {
 
 #[tokio::test]
 async fn refused_token_does_not_end_a_client_with_a_valid_one() {
-    let (issuer, withdrawn) = (Issuer::new(), Issuer::new());
+    let issuer = Issuer::new();
+    let withdrawn = Issuer::new();
     let (server, _api) = TestServer::with_auth_file(&issuer, NOTHING).await;
     let mut client = server.connect().await;
     for signer in [&issuer, &withdrawn] {
@@ -209,7 +213,8 @@ async fn refused_token_does_not_end_a_client_with_a_valid_one() {
 async fn connection_closes_when_its_token_expires() {
     let issuer = Issuer::new();
     let (server, _api) = TestServer::with_auth_file(&issuer, NOTHING).await;
-    let (mut client, mut renewed) = (server.connect().await, server.connect().await);
+    let mut client = server.connect().await;
+    let mut renewed = server.connect().await;
     // Tokens are accepted until 30 s after their expiry.
     let expiring = issuer.token("alice", "znode:read", -25);
     for client in [&mut client, &mut renewed] {
@@ -228,7 +233,8 @@ async fn connections_follow_a_changed_auth_file() {
     let issuer = Issuer::new();
     let (server, api) = TestServer::with_auth_file(&issuer, "[\"znode:read\"]").await;
     tokio::spawn(api.authenticator().clone().keep_fresh(std::future::pending()));
-    let (mut unproven, mut proven) = (server.connect().await, server.connect().await);
+    let mut unproven = server.connect().await;
+    let mut proven = server.connect().await;
     let token = issuer.token("alice", "znode:read", HOUR_SECONDS);
     assert_eq!(proven.call(add_auth("jwt", &token)).await, "Empty");
     assert_eq!(unproven.call(read()).await, NO_NODE);
@@ -284,7 +290,8 @@ async fn commands_and_metrics_need_scope() {
     let (server, api) = TestServer::with_auth_file(&issuer, NOTHING).await;
     let router = admin_router(api);
     // Base64 of `a:b`, and of the super user's name and password.
-    let (password, super_password) = ("Basic YTpi", "Basic c3VwZXI6dGVzdA==");
+    let password = "Basic YTpi";
+    let super_password = "Basic c3VwZXI6dGVzdA==";
     let operator = format!("bearer {}", issuer.token("alice", "cluster:read", HOUR_SECONDS));
     let client = format!("Bearer {}", issuer.token("bob", "znode:read", HOUR_SECONDS));
     let expired = format!("Bearer {}", issuer.token("alice", "cluster:read", -HOUR_SECONDS / 2));
