@@ -165,11 +165,10 @@ impl Shared {
                 let wanted = events.into_iter().filter(filter);
                 match initial {
                     Some(next) => {
-                        return {
-                            for event in wanted {
-                                apply(next, event);
-                            }
-                        };
+                        for event in wanted {
+                            apply(next, event);
+                        }
+                        return;
                     }
                     None => {
                         let mut znodes = self.znodes.write();

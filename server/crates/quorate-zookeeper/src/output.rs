@@ -62,11 +62,10 @@ impl Output {
     pub(super) fn put_names(&mut self, names: Names) {
         self.encoded.put_count(Some(names.len()));
         if names.bytes() <= CHUNK_BYTES {
-            return {
-                for name in names.iter() {
-                    self.encoded.put_text(name.into());
-                }
-            };
+            for name in names.iter() {
+                self.encoded.put_text(name.into());
+            }
+            return;
         }
         let separators = names.len() - 1;
         let left_bytes = names.bytes() - separators + names.len() * LENGTH_BYTES;

@@ -298,8 +298,8 @@ pub(super) fn put_status(out: &mut Vec<u8>, status: &TakeoverStatus) {
         out.put_u64_le(*number);
     }
     out.put_u32_le(relays.len() as u32);
-    for relays in relays {
-        put_relays(out, *relays);
+    for of_server in relays {
+        put_relays(out, *of_server);
     }
     out.put_u32_le(obstacles.len() as u32);
     for obstacle in obstacles {
