@@ -173,7 +173,7 @@ impl GuardedCommand {
             let acquired = match self.wait {
                 Some(wait) if waits => tokio::time::timeout(wait, acquire)
                     .await
-                    .map_err(|_| Failure::WaitTimeout(format!("timed out after {wait:?} while waiting for{what}")))?,
+                    .map_err(|_| Failure::WaitTimeout(format!("timed out after {wait:?} while waiting for {what}")))?,
                 _ => acquire.await,
             };
             acquired?.ok_or_else(|| Failure::WaitTimeout(format!("{what} is not free")))

@@ -116,7 +116,7 @@ fn document(change: &Change<'_>, with_values: bool) -> Value {
     if with_values {
         for (key, data) in ["old", "new"].into_iter().zip(change.data()) {
             let (data, encoding) = data_text(data);
-            document[key] = json!({ "data": data,"encoding": encoding });
+            document[key] = json!({ "data": data, "encoding": encoding });
         }
     }
     document
