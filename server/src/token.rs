@@ -50,7 +50,7 @@ const INSPECT_EXAMPLES: &str = "\
 Examples:
   quorate token inspect < me.token
   quorate token inspect --auth auth.toml < me.token
-  quorate token inspect                    at a terminal: your own token";
+  quorate token inspect                    asks for a token, or takes yours";
 
 const REVOKE_EXAMPLES: &str = "\
 Examples:
@@ -313,19 +313,26 @@ impl Revoke {
     }
 }
 
-/// Reads the token from standard input. At a terminal, takes the user's own token if there is one.
+/// Reads the token from standard input. At a terminal, an empty line stands for the user's own token.
 fn read_token(global: &Global) -> Result<String, Failure> {
     let input = io::stdin().lock();
-    let read = if !input.is_terminal() {
-        quorate_text::to_string(input.take(INPUT_BYTES_MAX))
-    } else if let Some(("jwt", token)) = global.read_credentials()? {
-        Ok(token)
-    } else {
-        print_message("Paste a token, and press Enter.");
-        input.lines().next().unwrap_or_else(|| Ok(String::new()))
-    };
-    let text = read.map_err(|error| Failure::io("cannot read standard input", &error))?;
-    Ok(text.trim().to_owned())
+    let failure = |error| Failure::io("cannot read standard input", &error);
+    if !input.is_terminal() {
+        let text = quorate_text::to_string(input.take(INPUT_BYTES_MAX)).map_err(failure)?;
+        return Ok(text.trim().to_owned());
+    }
+    print_message("Paste a token and press Enter, or only press Enter for your own token.");
+    for line in input.lines() {
+        let line = line.map_err(failure)?;
+        if !line.trim().is_empty() {
+            return Ok(line.trim().to_owned());
+        }
+        if let Some(("jwt", token)) = global.read_credentials()? {
+            return Ok(token);
+        }
+        print_message("You have no token in QUORATE_TOKEN or a token file. Paste one.");
+    }
+    Ok(String::new())
 }
 
 /// Verifies a token as a server does. Errors of key servers are logged.
