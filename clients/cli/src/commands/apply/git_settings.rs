@@ -26,9 +26,11 @@ impl GitSettings {
 
 fn read_setting(checkout: &Path, type_option: &str, name: &str) -> Option<String> {
     let mut git = Command::new("git");
-    // Without `--git-dir`, git skips the settings of another user's checkout, because some settings run commands. These
-    // two do not. The option also overrides GIT_DIR, which may name another repository in a hook.
-    git.arg("-C").arg(checkout).args(["--git-dir=.git", "config", type_option, "--get", name]);
+    // In a hook of git, this variable may name another repository.
+    git.env_remove("GIT_DIR");
+    // git skips the settings of another user's checkout, because some settings run commands. These two do not.
+    git.args(["-c", "safe.directory=*"]);
+    git.arg("-C").arg(checkout).args(["config", type_option, "--get", name]);
     let output = git.output().ok().filter(|output| output.status.success())?;
     let line = String::from_utf8(output.stdout).ok()?;
     Some(line.trim_end_matches('\n').to_owned())
