@@ -49,6 +49,34 @@ fn all_processes_end_when_the_holder_is_killed() {
     wait_for_end(pids);
 }
 
+/// Runs a script at a terminal, in which `"$@"` is a command that holds a lock, and presses Ctrl-C. Returns the output.
+fn interrupt_script(script: &str) -> String {
+    let server = Server::start();
+    let mut shell = Command::new("env");
+    remove_settings(&mut shell);
+    shell.args(["--default-signal=INT", "bash", "-c", script, "-"]).arg(server_binary());
+    shell.args(["--server", server.address("grpc"), "lock", "/a", "--exec", "--"]);
+    shell.args(["sh", "-c", "echo ready; exec sleep 600"]);
+    let mut terminal = rexpect::session::spawn_command(shell, Some(WAIT_MAX.as_millis() as u64)).unwrap();
+    terminal.exp_string("ready").unwrap();
+    terminal.send_control('c').unwrap();
+    let shown = terminal.exp_eof().unwrap();
+    assert_eq!(Cli::of(&server).run_ok(&["getEphemerals", "--all"]), "");
+    shown
+}
+
+#[test]
+fn ctrl_c_stops_the_script_around_a_lock() {
+    let shown = interrupt_script(r#""$@"; echo next step"#);
+    assert!(!shown.contains("next step"), "{shown}");
+}
+
+#[test]
+fn process_1_exits_with_130_at_ctrl_c() {
+    let shown = interrupt_script(r#"trap : INT; unshare --map-root-user --pid --fork --mount-proc "$@"; echo code $?"#);
+    assert!(shown.contains("code 130"), "{shown}");
+}
+
 #[test]
 fn all_processes_have_ended_when_the_loss_of_the_lock_is_reported() {
     let server = Server::start();

@@ -14,9 +14,7 @@ use std::os::unix::process::CommandExt as _;
 use std::time::{Duration, Instant};
 
 use rustix::io::Errno;
-use rustix::process::{
-    Pid, Signal, WaitOptions, getpgrp, getpid, kill_process, kill_process_group, test_kill_process, wait,
-};
+use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process, kill_process_group, test_kill_process, wait};
 
 use super::run_with_parent;
 use crate::report::print_message;
@@ -123,10 +121,17 @@ impl Supervisor {
 
     /// Waits for the processes that the command has left when it ended at `signal`.
     async fn wait_for_descendants(&mut self, signal: Signal) {
-        let group = if self.has_group { Some(self.command) } else { signals::is_of_terminal(signal).then(getpgrp) };
+        let group = if self.has_group {
+            Some(self.command.as_raw_pid())
+        } else if signals::is_of_terminal(signal) {
+            // In a PID namespace, a group that was formed outside has the id 0, which `getpgrp` cannot return.
+            Process::read(getpid()).map(|own| own.group)
+        } else {
+            None
+        };
         // The command would have had to tell the others. A shell lets its background processes ignore SIGINT.
         let mut unaware = descendants();
-        unaware.retain(|process| Pid::from_raw(process.group) != group || process.ignores(signal));
+        unaware.retain(|process| Some(process.group) != group || process.ignores(signal));
         self.signal_all(Signal::TERM, &unaware);
         let mut report_at = Some(Instant::now() + REPORT_AFTER);
         // A listing can miss a process whose parent exits meanwhile, so an empty one is repeated.
