@@ -160,12 +160,36 @@ fn random_u64() -> Result<u64, Failure> {
     getrandom::u64().map_err(|error| Failure::Other(format!("cannot generate random numbers: {error}")))
 }
 
+/// Formats an error and its causes, but no cause that the text before it already ends with.
+fn with_causes(error: &anyhow::Error) -> String {
+    let mut text = error.to_string();
+    for cause in error.chain().skip(1).map(ToString::to_string) {
+        if !text.ends_with(&cause) {
+            text = format!("{text}: {cause}");
+        }
+    }
+    text
+}
+
 /// Prints the error, and returns the exit code.
 fn fail(code: u8, error: &anyhow::Error) -> ExitCode {
-    print_message(format_args!("quorate: {error:#}"));
+    print_message(format_args!("quorate: {}", with_causes(error)));
     let mut causes = error.chain().filter_map(|cause| cause.downcast_ref::<std::io::Error>());
     if causes.any(|cause| cause.kind() == std::io::ErrorKind::AddrInUse) {
         print_message("  `ss -ltnp` shows the program that has this port: stop it, or choose another address");
     }
     ExitCode::from(code)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::with_causes;
+
+    #[test]
+    fn each_cause_is_printed_once() {
+        let source = std::io::Error::other("not supported");
+        let error = quorate_storage::IoError { operation: "sync", path: "meta".to_owned(), source };
+        let error = anyhow::Error::from(error).context("cannot start");
+        assert_eq!(with_causes(&error), "cannot start: cannot sync meta: not supported");
+    }
 }
