@@ -43,7 +43,7 @@ test("the search finds a section by a synonym, which the page does not show", as
   await page.getByRole("searchbox").pressSequentially("dead member");
   await page.getByRole("link", { name: /Lost disks » Replace one disk/ }).click();
   await page.waitForURL(/operating\/lost-disks\.html.*#replace-one-disk$/);
-  await page.getByRole("heading", { name: "Replace one disk", exact: true }).waitFor();
+  assert.equal((await page.locator("#replace-one-disk").innerText()).trim(), "Replace one disk");
 });
 
 test("the search finds settings, metrics and alerts by their names", async (t) => {
