@@ -34,12 +34,11 @@ impl Default for SpareMemory {
     }
 }
 
-/// The estimated memory of a replica, in bytes.
+/// The estimated memory of a replica besides its watches, in bytes.
 #[derive(Clone, Copy, Debug)]
 pub struct Footprint {
     pub znodes: usize,
     pub history: usize,
-    pub watches: usize,
     pub old_versions: usize,
     /// The overwritten values that only slow readers keep in memory. A value with several readers counts once.
     pub kept: usize,

@@ -185,6 +185,8 @@ impl Driver {
             self.handles.events.observe(&pause, now);
         }
         self.replica.step(Input::Control(Control::SpareBytes(self.handles.flow.spare_bytes())), now);
+        // Between two ticks, a client could add so many watches that no memory is left for connections.
+        PROCESS.set(Category::Watches, self.replica.watch_bytes());
         let spare = SpareMemory { share_bytes: PROCESS.share(), may_add_watches: PROCESS.can_admit(Category::Watches) };
         self.replica.step(Input::Control(Control::SpareMemory(spare)), now);
         if self.handles.inbox.shared().is_progress_due.swap(false, Ordering::Relaxed) {
@@ -229,10 +231,9 @@ impl Driver {
         }
         inbox.set_queued(self.scheduler.queues().operations());
         self.handles.metrics.agreement.silence_limit_seconds.set(self.replica.silence_limit_ms() as f64 / 1000.0);
-        let Footprint { znodes, history, watches, old_versions, kept } = self.replica.footprint();
+        let Footprint { znodes, history, old_versions, kept } = self.replica.footprint();
         PROCESS.set(Category::Znodes, znodes);
         PROCESS.set(Category::History, history);
-        PROCESS.set(Category::Watches, watches);
         PROCESS.set(Category::OldVersions, old_versions);
         PROCESS.set(Category::UnsentReplies, kept);
         self.peering.announce_data(&self.replica);

@@ -52,6 +52,13 @@ async fn strict_watches_are_refused_before_they_exceed_the_memory() {
             }
         }
         stage.pass_lock().await;
+        // Watches are refused at 35 of 40 steps. Beyond the next step, more important things would be refused, too.
+        let used = async |name: &str| {
+            server.rest().metric(&format!(r#"quorate_process_memory_use_bytes{{use="{name}"}}"#)).await
+        };
+        let for_clients = (mib << 20) - used("program").await;
+        let watches = used("watches").await;
+        assert!(watches < for_clients / 40 * 36, "watches take {watches} of {for_clients} bytes");
         check_memory(&format!("{count} watches on paths of {path_bytes} bytes"), server.pid(), mib);
     }
 }

@@ -269,7 +269,10 @@ fn settings_count_below_a_git_directory_that_is_no_repository() {
     let it = Project::new();
     it.write("config/host", "x").write("config/a.KEY", "x").write("config/.gitignore", "*.key\n");
     output_of(&it, "git init -q; git config core.ignoreCase true; mkdir config/.git");
-    assert_eq!(it.run("apply config --to /app -n --gitignore", 0, "dry run"), "create /app\ncreate /app/.gitignore\ncreate /app/host\n");
+    assert_eq!(
+        it.run("apply config --to /app -n --gitignore", 0, "dry run"),
+        "create /app\ncreate /app/.gitignore\ncreate /app/host\n"
+    );
 }
 
 #[test]

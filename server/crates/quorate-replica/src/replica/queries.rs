@@ -28,9 +28,14 @@ impl Replica {
         let pinned = self.cx.tree.memory().views;
         let old_versions = pinned + self.watches.rolled_back_bytes();
         let history = self.watches.history().bytes();
-        let watches = self.watches.bytes();
         let kept = crate::memory::kept_bytes(&self.cx.tree, self.watches.history());
-        crate::Footprint { znodes: self.cx.tree.memory_in_use() - pinned, history, watches, old_versions, kept }
+        crate::Footprint { znodes: self.cx.tree.memory_in_use() - pinned, history, old_versions, kept }
+    }
+
+    /// The estimated memory of all watches. Unlike [`Replica::footprint`], it is cheap enough for each turn.
+    #[must_use]
+    pub fn watch_bytes(&self) -> usize {
+        self.watches.bytes()
     }
 
     /// Whether this server keeps anything about a session that has ended.
