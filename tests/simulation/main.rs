@@ -6,6 +6,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod protocol;
+mod seeds;
 mod sim;
 mod tenants;
 mod validate;

@@ -59,6 +59,7 @@ use stateright::{Checker, Expectation, Model};
 use self::ensemble::Budget;
 use self::rules::Rules;
 use self::zab::{Bounds, Zab};
+use crate::seeds::cores;
 
 /// Bounds without `QUORATE_MODEL`.
 const USUAL_BOUNDS: [Bounds; 3] = [
@@ -84,8 +85,9 @@ const LARGE_TIME: Duration = Duration::from_secs(20);
 /// reached.
 fn search(bounds: Bounds, time_max: Option<Duration>) -> BTreeSet<&'static str> {
     let began = Instant::now();
+    report::progress(&format!("agreement: searching {bounds:?}"));
     let zab = Zab { rules: Rules::default(), bounds };
-    let mut checker = zab.checker().threads(2);
+    let mut checker = zab.checker().threads(cores());
     if let Some(time_max) = time_max {
         checker = checker.timeout(time_max);
     }

@@ -3,6 +3,7 @@
 
 use std::fs::OpenOptions;
 use std::io::Write;
+use std::path::Path;
 
 /// Adds one line to the report.
 ///
@@ -11,10 +12,25 @@ use std::io::Write;
 pub fn note(line: &str) {
     println!("{line}");
     if let Some(path) = std::env::var_os("QUORATE_TEST_REPORT") {
-        let mut file = OpenOptions::new().create(true).append(true).open(path).expect("the report can be opened");
-        // One write, so that lines of concurrent tests do not mix.
-        file.write_all(format!("{line}\n").as_bytes()).expect("the report can be written");
+        append(Path::new(&path), line);
     }
+}
+
+/// Says how far a long test has come. A test runner shows a test's output only after its end, so the line goes
+/// straight to the log of the check, whose last line `tests/run` prints.
+///
+/// # Panics
+/// If the log cannot be written.
+pub fn progress(line: &str) {
+    if let Some(directory) = std::env::var_os("QUORATE_TEST_RESULTS") {
+        append(&Path::new(&directory).join("log"), line);
+    }
+}
+
+fn append(path: &Path, line: &str) {
+    let mut file = OpenOptions::new().create(true).append(true).open(path).expect("the file can be opened");
+    // One write, so that lines of concurrent tests do not mix.
+    file.write_all(format!("{line}\n").as_bytes()).expect("the file can be written");
 }
 
 /// Factor for the length of random tests: `QUORATE_TEST_SCALE`, 1 if unset.

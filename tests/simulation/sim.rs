@@ -87,24 +87,17 @@ mod world;
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Instant;
 
 use quorate_simulation::report;
 
 use self::world::{RunSummary, World};
+use crate::seeds::run_all;
 
 /// Default number of seeds, which `QUORATE_TEST_SCALE` multiplies.
 const SEEDS: u64 = 500;
 
 /// Seeds that are multiples of this number run twice, to check that both runs are equal.
 const REPEAT_INTERVAL: u64 = 10;
-
-/// Number of threads, each of which runs one seed at a time.
-const THREADS: usize = 2;
-
-/// The run stops after this number of failed seeds.
-const FAILURES_MAX: usize = 20;
 
 /// Events that have to occur in twice [`SEEDS`] seeds, as `tests/run` has: a fault that never occurred is untested.
 const REQUIRED_EVENTS: &[&str] = &[
@@ -211,45 +204,6 @@ pub(crate) fn failure_summary(panic: &(dyn std::any::Any + Send)) -> String {
     text.chars().take(110).collect()
 }
 
-/// A seed and its result.
-type Run = (u64, Result<RunSummary, String>);
-
-/// Runs seeds in parallel until too many fail. Returns their results in the order of the seeds, and the processor time
-/// in seconds.
-fn run_all(seeds: &[u64]) -> (Vec<Run>, f64) {
-    let next = AtomicUsize::new(0);
-    let failures = AtomicUsize::new(0);
-    let work = || {
-        let mut runs = Vec::new();
-        let before = processor_seconds();
-        while failures.load(Ordering::Relaxed) < FAILURES_MAX
-            && let index = next.fetch_add(1, Ordering::Relaxed)
-            && let Some(seed) = seeds.get(index)
-        {
-            let result = run(*seed);
-            failures.fetch_add(usize::from(result.is_err()), Ordering::Relaxed);
-            runs.push((index, (*seed, result)));
-        }
-        (runs, processor_seconds() - before)
-    };
-    let results: Vec<_> = std::thread::scope(|scope| {
-        let threads: Vec<_> = (0..THREADS).map(|_| scope.spawn(work)).collect();
-        threads.into_iter().map(|thread| thread.join().expect("panics of seeds are caught")).collect()
-    });
-    let seconds = results.iter().map(|(_, seconds)| seconds).sum();
-    let mut runs: Vec<_> = results.into_iter().flat_map(|(runs, _)| runs).collect();
-    runs.sort_by_key(|(index, _)| *index);
-    (runs.into_iter().map(|(_, run)| run).collect(), seconds)
-}
-
-/// Processor time of this thread in seconds, or elapsed time where the system does not report it.
-fn processor_seconds() -> f64 {
-    static BEGAN: std::sync::LazyLock<Instant> = std::sync::LazyLock::new(Instant::now);
-    let on_processor = std::fs::read_to_string("/proc/thread-self/schedstat");
-    let nanoseconds = on_processor.ok().and_then(|text| text.split(' ').next()?.parse::<f64>().ok());
-    nanoseconds.map_or_else(|| BEGAN.elapsed().as_secs_f64(), |nanoseconds| nanoseconds / 1e9)
-}
-
 pub(crate) fn number_from_env(variable: &str) -> Option<u64> {
     std::env::var(variable).ok().map(|text| text.parse().unwrap_or_else(|_| panic!("{variable} is not a number")))
 }
@@ -262,29 +216,15 @@ fn ensemble_survives_random_faults() {
     }
     let seeds = number_from_env("QUORATE_SIM_SEEDS").unwrap_or(SEEDS * report::scale() as u64);
     let first = number_from_env("QUORATE_SIM_FIRST").unwrap_or(0);
-    let all: Vec<u64> = regression_seeds::SEEDS.iter().map(|(seed, _)| *seed).chain(first..first + seeds).collect();
-    let began = Instant::now();
-    let (runs, seconds) = run_all(&all);
-    let mut summaries = Vec::new();
-    let mut failed = Vec::new();
-    for (seed, result) in runs {
-        match result {
-            Ok(summary) => summaries.push(summary),
-            Err(failure) => failed.push(format!("seed {seed}: {failure}")),
-        }
-    }
-    assert!(failed.is_empty(), "failed seeds:\n{}", failed.join("\n"));
+    let all = regression_seeds::SEEDS.iter().map(|(seed, _)| *seed).chain(first..first + seeds);
+    let (summaries, effort) = run_all("simulator", all, run);
     let mut counts: BTreeMap<String, u64> = BTreeMap::new();
     let simulated_ms: u64 = summaries.iter().map(|summary| summary.simulated_ms).sum();
     let traces = summaries.iter().fold(0_u64, |hash, summary| hash.rotate_left(1) ^ summary.trace);
     for (name, count) in summaries.into_iter().flat_map(|summary| summary.counts) {
         *counts.entry(name).or_default() += count;
     }
-    report::note(&format!(
-        "simulator: {seeds} seeds, {} simulated s in {:.0} s of {THREADS} cores ({seconds:.0} processor s)",
-        simulated_ms / 1000,
-        began.elapsed().as_secs_f64(),
-    ));
+    report::note(&format!("simulator: {seeds} seeds, {} simulated s in {effort}", simulated_ms / 1000));
     report::note(&format!("simulator: {counts:?}"));
     // A change that is meant to keep the behaviour of the replica keeps this hash.
     report::note(&format!("simulator: the hash of all traces is {traces:016x}"));

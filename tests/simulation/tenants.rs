@@ -32,6 +32,7 @@ use std::panic::catch_unwind;
 use quorate_simulation::report;
 
 use self::history::{GROUPS, Participants};
+use crate::seeds::run_all;
 use crate::sim::{failure_summary, number_from_env};
 
 /// Default number of seeds, which `QUORATE_TEST_SCALE` multiplies.
@@ -99,14 +100,13 @@ fn clients_see_nothing_of_other_tenants() {
     }
     let seeds = number_from_env("QUORATE_SIM_SEEDS").unwrap_or(SEEDS * report::scale() as u64);
     let first = number_from_env("QUORATE_SIM_FIRST").unwrap_or(0);
-    let mut counts = Counts::new();
-    for seed in first..first + seeds {
+    let (runs, _) = run_all("tenants", first..first + seeds, |seed| {
         let repeat = format!("QUORATE_SIM_SEED={seed} cargo test -p quorate-simulation -- tenants:: --nocapture");
-        let run =
-            run(seed).unwrap_or_else(|failure| panic!("seed {seed} fails; repeat it with\n  {repeat}\n{failure}"));
-        for (kind, count) in run {
-            *counts.entry(kind).or_default() += count;
-        }
+        run(seed).map_err(|failure| format!("repeat it with\n  {repeat}\n{failure}"))
+    });
+    let mut counts = Counts::new();
+    for (kind, count) in runs.into_iter().flatten() {
+        *counts.entry(kind).or_default() += count;
     }
     report::note(&format!("tenants: {seeds} histories, deliveries: {counts:?}"));
     for kind in REQUIRED_DELIVERIES {

@@ -6,6 +6,8 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::Mutex;
 
+use quorate_simulation::report;
+
 use super::server_binary;
 
 /// Has the index of the case in a test that runs in its own network.
@@ -32,6 +34,7 @@ pub fn enter_own_network<C: Debug + Sync>(mut cases: Vec<C>, parallel: usize) ->
                 eprintln!("==== {case:?}\n{output}");
                 failed.lock().expect("no holder panics").push(case);
             }
+            report::progress(&format!("{test}: case {} of {} has ended", index + 1, cases.len()));
         }
     };
     std::thread::scope(|scope| (0..parallel).for_each(|_| drop(scope.spawn(run_cases))));

@@ -12,7 +12,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use quorate_types::mutation::run_mutations;
 
 use super::world::World;
-use super::{THREADS, bad_servers, failure_summary, progress, races, recoveries, resumption, takeover};
+use super::{bad_servers, failure_summary, progress, races, recoveries, resumption, takeover};
+use crate::seeds::cores;
 use crate::tenants;
 
 /// Maximum number of seeds until an error is found. The usual runs would miss an error that needs more: give it a
@@ -188,7 +189,7 @@ fn first_failure(run: fn(u64) -> Option<String>) -> Option<(u64, String)> {
         }
     };
     std::thread::scope(|scope| {
-        let threads: Vec<_> = (0..THREADS).map(|_| scope.spawn(search)).collect();
+        let threads: Vec<_> = (0..cores()).map(|_| scope.spawn(search)).collect();
         threads.into_iter().filter_map(|thread| thread.join().expect("panics of seeds are caught")).min()
     })
 }

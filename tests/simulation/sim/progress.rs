@@ -1,7 +1,7 @@
 //! Progress, NoElection: healthy servers that can reach each other keep serving. Each seed has one lasting condition of
 //! the network and no other fault, so that the bounds can be those of the manual.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::panic::catch_unwind;
 
 use quorate_replica::Input;
 use quorate_simulation::report;
@@ -11,6 +11,7 @@ use super::server::Id;
 use super::swarm::Swarm;
 use super::world::World;
 use super::{failure_summary, number_from_env};
+use crate::seeds::run_all;
 
 /// Number of seeds, which `QUORATE_TEST_SCALE` multiplies.
 const SEEDS: u64 = 100;
@@ -270,22 +271,18 @@ fn run(seed: u64) -> World {
 /// The failure of a seed, if it fails.
 #[cfg(quorate_mutations)]
 pub(super) fn failure(seed: u64) -> Option<String> {
-    catch_unwind(AssertUnwindSafe(|| run(seed))).err().map(|panic| failure_summary(&*panic))
+    catch_unwind(|| run(seed)).err().map(|panic| failure_summary(&*panic))
 }
 
 #[test]
 fn servers_that_reach_each_other_keep_serving() {
     let seeds = number_from_env("QUORATE_PROGRESS_SEEDS").unwrap_or(SEEDS * report::scale() as u64);
     let seeds = number_from_env("QUORATE_PROGRESS_SEED").map_or(0..seeds, |seed| seed..seed + 1);
-    let mut failed = Vec::new();
-    let mut log_recoveries = 0;
-    for seed in seeds.clone() {
-        match catch_unwind(AssertUnwindSafe(|| run(seed))) {
-            Ok(world) => log_recoveries += world.count_of("handoffs for log recovery").min(1),
-            Err(panic) => failed.push(format!("QUORATE_PROGRESS_SEED={seed}: {}", failure_summary(&*panic))),
-        }
-    }
-    assert!(failed.is_empty(), "failed seeds:\n{}", failed.join("\n"));
+    let (recoveries, _) = run_all("progress", seeds.clone(), |seed| {
+        catch_unwind(|| run(seed).count_of("handoffs for log recovery"))
+            .map_err(|panic| format!("{}; repeat it with QUORATE_PROGRESS_SEED={seed}", failure_summary(&*panic)))
+    });
+    let log_recoveries = recoveries.iter().filter(|count| **count > 0).count();
     report::note(&format!("progress: seeds {seeds:?}, {log_recoveries} of them with a log recovery"));
     assert!(seeds.count() < 2 * SEEDS as usize || log_recoveries > 0, "no seed has needed a log recovery");
 }

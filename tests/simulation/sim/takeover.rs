@@ -30,6 +30,7 @@ use self::zookeeper::ZooKeeper;
 use super::server::Id;
 use super::world::{Event, World};
 use super::{failure_summary, number_from_env};
+use crate::seeds::run_all;
 
 /// Default number of seeds, which `QUORATE_TEST_SCALE` multiplies.
 const SEEDS: u64 = 150;
@@ -324,18 +325,13 @@ fn takeovers_survive_random_faults() {
         return;
     }
     let seeds = number_from_env("QUORATE_SIM_SEEDS").unwrap_or(SEEDS * report::scale() as u64);
+    let (runs, effort) = run_all("simulated takeovers", 0..seeds, run);
     let mut counts = BTreeMap::<&str, u64>::new();
-    let mut failed = Vec::new();
-    for seed in 0..seeds {
-        match run(seed) {
-            Ok(counted) => REQUIRED_EVENTS
-                .iter()
-                .zip(counted)
-                .for_each(|(event, count)| *counts.entry(event).or_default() += count),
-            Err(failure) => failed.push(format!("seed {seed}: {failure}")),
+    for counted in runs {
+        for (event, count) in REQUIRED_EVENTS.iter().zip(counted) {
+            *counts.entry(event).or_default() += count;
         }
     }
-    assert!(failed.is_empty(), "failed seeds:\n{}", failed.join("\n"));
-    report::note(&format!("simulated takeovers: {seeds} seeds, {counts:?}"));
+    report::note(&format!("simulated takeovers: {seeds} seeds in {effort}, {counts:?}"));
     assert!(seeds < SEEDS || counts.values().all(|count| *count > 0), "an event has never occurred: {counts:?}");
 }

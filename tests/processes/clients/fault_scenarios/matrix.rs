@@ -111,7 +111,8 @@ async fn judge(combinations: Vec<Combination>, versions: &Versions, rng: &mut Rn
     for combination in combinations.into_iter().filter(|it| only.is_match(&it.to_string())) {
         by_fault.entry(format!("{:?}", combination.fault)).or_default().push(combination);
     }
-    let mut verdicts = Vec::new();
+    let total: usize = by_fault.values().map(Vec::len).sum();
+    let mut verdicts = Vec::<Verdict>::new();
     for combinations in by_fault.values() {
         let is_slow = combinations[0].fault == Fault::SlowEnsemble;
         let runs = if is_slow { combinations.len() } else { combinations.len().div_ceil(APPLICATIONS_MAX) };
@@ -125,6 +126,8 @@ async fn judge(combinations: Vec<Combination>, versions: &Versions, rng: &mut Rn
                 println!("matrix: {}: {:?}", verdict.combination, verdict.violations);
             }
             verdicts.extend(new);
+            let failed = verdicts.iter().filter(|verdict| !verdict.violations.is_empty()).count();
+            report::progress(&format!("matrix: {} of {total} combinations, {failed} failed", verdicts.len()));
         }
     }
     verdicts
