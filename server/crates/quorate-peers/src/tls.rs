@@ -7,7 +7,7 @@ use std::io;
 use std::sync::Arc;
 
 use quorate_net::tls::defect::Defect;
-use quorate_net::tls::rotating::Rotating;
+use quorate_net::tls::rotating::{FileList, Rotating};
 use quorate_net::tls::server_verifier::{ServerVerifier, is_name_mismatch};
 use quorate_net::tls::trusted::TrustedCertificates;
 use quorate_net::tls::{self, ClientVerification, FileStatus, Store, TlsError, TlsFiles, files, refusal};
@@ -139,7 +139,11 @@ impl PeerTlsFiles {
     }
 
     /// Keeps a good certificate in place of one with a defect. Also returns what an operator has to know.
-    fn reload(&self, previous: Option<&Endpoints>) -> Result<(Endpoints, Option<String>), TlsError> {
+    fn reload(
+        &self,
+        list: &mut FileList,
+        previous: Option<&Endpoints>,
+    ) -> Result<(Endpoints, Option<String>), TlsError> {
         let endpoints = self.endpoints(tls::VERSIONS)?;
         let trusted = &endpoints.verifier.trusted;
         let Some(defect) = Defect::find(&endpoints.chain, trusted) else { return Ok((endpoints, None)) };
@@ -147,12 +151,12 @@ impl PeerTlsFiles {
             let problem = if defect.is_certain() { endpoints.defect.clone() } else { None };
             return Ok((endpoints, problem));
         };
-        let error = TlsError::unusable(&self.cert.path, defect);
         if previous.verifier.trusted.certificates() == trusted.certificates() {
-            return Err(error);
+            return Err(TlsError::unusable(&self.cert.path, defect));
         }
-        // The removal of a stolen CA must not wait for a good certificate.
-        Ok((endpoints.with_certificate_of(previous), Some(format!("{error}; the previous one stays in use"))))
+        // The removal of a stolen CA must not wait for a good certificate. The next attempt reports the defect.
+        list.mark_partly_unusable();
+        Ok((endpoints.with_certificate_of(previous), None))
     }
 
     /// Checks that the authority is not among those in `client_ca`, which sign certificates of clients.
@@ -196,7 +200,7 @@ impl Tls {
             for path in &paths {
                 list.add(path);
             }
-            let (endpoints, problem) = files.reload(previous)?;
+            let (endpoints, problem) = files.reload(list, previous)?;
             updated.set_chain(&endpoints.chain);
             *reported.lock() = problem;
             Ok(endpoints)

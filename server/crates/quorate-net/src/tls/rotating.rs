@@ -53,9 +53,15 @@ type Fingerprint = Option<(u64, u64, i64, i64)>;
 pub struct FileList {
     paths: Vec<PathBuf>,
     fingerprints: Vec<Fingerprint>,
+    is_partly_unusable: bool,
 }
 
 impl FileList {
+    /// Says that the value has only a part of what the files contain. They are then tried again like unusable ones.
+    pub fn mark_partly_unusable(&mut self) {
+        self.is_partly_unusable = true;
+    }
+
     /// Adds a file. Must be called before the file is read, so that later changes are detected.
     pub fn add(&mut self, path: &Path) {
         self.paths.push(path.to_owned());
@@ -188,7 +194,7 @@ impl<T: Clone + Send + Sync + 'static, E: Display + Send + 'static> Rotating<T, 
         let previous = self.current();
         let mut files = FileList::default();
         let loaded = (self.load)(&mut files, Some(&previous));
-        let failures = if loaded.is_ok() { 0 } else { seen.failures.saturating_add(1) };
+        let failures = if loaded.is_ok() && !files.is_partly_unusable { 0 } else { seen.failures.saturating_add(1) };
         *seen = Seen { last: files.fingerprints.clone(), loaded: files, failures };
         let value = match loaded {
             Ok(value) => {

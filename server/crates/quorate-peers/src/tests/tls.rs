@@ -181,8 +181,14 @@ async fn refused_certificate_does_not_delay_the_removal_of_an_authority() {
     };
     tokio::time::timeout(TIMEOUT, refusal).await.unwrap();
     assert!(is_accepted(&member).await);
-    let problems = server.peers.shared.tls.as_ref().unwrap().file_status().problems();
-    assert!(problems[0].contains("the previous one stays in use"), "{problems:?}");
+    // This comes from a further attempt with the same files, which would also take a certificate that has become valid.
+    let status = server.peers.shared.tls.as_ref().unwrap().file_status();
+    let report = async {
+        while !status.problems().concat().contains("the previous one stays in use. Correct the file") {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    tokio::time::timeout(TIMEOUT, report).await.unwrap();
 }
 
 #[test]
