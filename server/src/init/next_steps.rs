@@ -131,13 +131,17 @@ its disk. If its key was stolen, replace the CA.
     )
 }
 
-/// The command replaces only the member lines, because the user may have changed others on the hosts.
+/// The commands only add and delete member lines, because the user may have changed addresses and settings on the hosts.
 fn member_lines_step(MemberChange { members, others, .. }: &MemberChange) -> String {
     let others: Vec<String> = others.iter().map(Host::to_string).collect();
-    let mut edits = String::new();
+    let ids: Vec<String> = members.keys().map(ToString::to_string).collect();
+    let file = "/etc/quorate/quorate.toml";
+    let mut additions = String::new();
     for (id, address) in members {
         let line = format!("member.{id} = {address:?}").replace('\\', r"\\");
-        edits += &format!("      -e {} \\\n", quote(&format!("/^server_id/a {line}")));
+        let addition = quote(&format!("/^server_id/a {line}"));
+        additions += &format!("    sudo grep -q '^member\\.{id}\\b' {file} || \\\n");
+        additions += &format!("      sudo sed -i {addition} {file}\n");
     }
     format!(
         "\
@@ -145,11 +149,11 @@ On each other host ({}),
 list the members that its server has to ask after a disk loss. This needs no
 restart:
 
-    sudo sed -i -e '/^member\\./d' \\
-{edits}      /etc/quorate/quorate.toml
-    sudo -u quorate quorate serve --config /etc/quorate/quorate.toml --check > /dev/null
+    sudo sed -i -E '/^member\\.({})\\b/b; /^member\\./d' {file}
+{additions}    sudo -u quorate quorate serve --config {file} --check > /dev/null
 ",
-        others.join(", ")
+        others.join(", "),
+        ids.join("|")
     )
 }
 

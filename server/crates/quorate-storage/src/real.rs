@@ -75,12 +75,13 @@ impl RealDisk {
         if !rustix::process::geteuid().is_root() {
             return Ok(disk);
         }
-        // A volume often belongs to root, and lets the server's group write.
-        let owner_of = |name| {
-            let stat = rustix::fs::statat(&disk.root, name, AtFlags::empty()).ok()?;
-            Some(Owner { user: NonZeroU32::new(stat.st_uid)?, group: stat.st_gid })
-        };
-        let owner = [layout::META, layout::LOCK, "."].into_iter().find_map(owner_of);
+        let stat = |name| rustix::fs::statat(&disk.root, name, AtFlags::empty()).ok();
+        let mut stats: Vec<Stat> = [layout::META, layout::LOCK].into_iter().filter_map(stat).collect();
+        // The directory can belong to anyone: a volume is often root's, and a container's mount is a user's of the host.
+        if stats.len() < 2 {
+            stats.extend(stat("."));
+        }
+        let owner = stats.iter().find_map(|it| Some(Owner { user: NonZeroU32::new(it.st_uid)?, group: it.st_gid }));
         Ok(RealDisk { owner, ..disk })
     }
 

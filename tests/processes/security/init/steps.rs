@@ -43,8 +43,14 @@ fn printed_steps_found_an_ensemble_add_a_host_and_renew_the_certificates() {
     site.run_on(&FOUNDERS, r#"[ -z "$(ls)" ] && [ "$(stat -c %a /etc/quorate/server.key)" = 640 ]"#);
     assert_eq!(site.voters(), 3);
 
+    // The operator's directory does not know that this host reaches server 2 at another address.
+    site.run_on(&["a.example"], "sed -i '/^member.2/s/b.example/moved.example/' /etc/quorate/quorate.toml");
     site.follow("quorate init --add d.example", &["d.example"]);
     assert_eq!(site.voters(), 4);
+    site.run_on(
+        &["a.example"],
+        "grep moved.example /etc/quorate/quorate.toml && grep ^member.4 /etc/quorate/quorate.toml",
+    );
 
     let hosts = [&FOUNDERS[..], &["d.example"]].concat();
     let old: Vec<String> = hosts.iter().map(|host| site.serial_at(host)).collect();
@@ -79,6 +85,13 @@ fn offline_commands_of_root_leave_the_data_to_the_service() {
     site.run_on(&host, "systemctl stop quorate && chown root:quorate /var/lib/quorate && chmod g+w /var/lib/quorate");
     site.run_on(&host, "quorate recover /var/lib/quorate --yes");
     site.run_on(&host, has_no_file_of_root);
+
+    // As a container that runs as root without capabilities, in a directory of the host's user.
+    site.run_on(
+        &host,
+        "chown -R root /var/lib/quorate && chown quorate /var/lib/quorate && chmod 777 /var/lib/quorate",
+    );
+    site.run_on(&host, "setpriv --bounding-set -chown quorate recover /var/lib/quorate --yes");
 }
 
 #[test]
