@@ -173,6 +173,8 @@ pub enum SnapshotOp {
         digest: u128,
         /// Number of znodes in the snapshot.
         znodes: u64,
+        /// Only a restore has caused this snapshot, so it must not shorten the log.
+        is_extra: bool,
     },
     /// Discard the snapshot in progress, because its content does not have the digest of the state. Has no answer.
     Abandon,

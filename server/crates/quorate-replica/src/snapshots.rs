@@ -6,7 +6,8 @@
 //! A snapshot begins when enough was logged since the last one, when disk space is short, or when a client requests a
 //! snapshot of the current state. If several clients request one while an earlier snapshot is being written, they share
 //! the next snapshot. A snapshot also begins when data on the disk turns out to be damaged: see `repair`. And one
-//! begins after a restore, because no replay of the log can pass that: see `watch/replay`.
+//! begins after a restore, because no replay of the log can pass that: see `watch/replay`. That snapshot is *extra*: it
+//! replaces no other one, because the operator may need the log before the restore in order to correct it.
 //!
 //! In two cases, clients get a snapshot that serves only their backups: while another server disputes the state, which
 //! must then reach neither the files nor learners; and while the disk cannot take the snapshot for a repair, when the
@@ -43,9 +44,9 @@ pub(crate) struct Snapshots {
     state: State,
     /// The last txn that has completed a restore, until a snapshot of it begins.
     restored: Option<Zxid>,
-    /// Records submitted before the last snapshot began.
+    /// Records submitted before the last snapshot began that was not extra.
     records_before: u64,
-    /// Bytes submitted before the last snapshot began.
+    /// Bytes submitted before that snapshot began.
     bytes_before: u64,
     /// The clients that wait for a snapshot, in the order of their requests and of their zxids.
     waiters: Vec<SnapshotWaiter>,
@@ -67,6 +68,8 @@ pub(crate) struct Snapshots {
     dispute: Dispute,
     /// That of the snapshot that was begun last.
     purpose: Purpose,
+    /// Whether that snapshot is extra.
+    is_extra: bool,
     /// When the last snapshot that serves only backups is dropped.
     drop_backup_at_ms: Option<u64>,
 }
@@ -127,6 +130,7 @@ impl Snapshots {
             is_held: false,
             dispute: Dispute::None,
             purpose: Purpose::All,
+            is_extra: false,
             drop_backup_at_ms: None,
         }
     }
@@ -225,7 +229,8 @@ impl Snapshots {
         }
         let is_requested = !self.waiters.is_empty() && self.dispute == Dispute::None;
         let is_restored = self.restored.is_some_and(|zxid| zxid > self.newest);
-        let is_due = fits && (has_logged_enough || is_urgent || damage.is_some() || is_restored) || is_requested;
+        let is_regular = fits && (has_logged_enough || is_urgent || damage.is_some()) || is_requested;
+        let is_due = is_regular || fits && is_restored;
         let may_begin = matches!(self.state, State::Idle) && !self.is_held;
         if !is_due || !may_begin || cx.tree.applied() == self.newest && damage.is_none() {
             return;
@@ -235,8 +240,11 @@ impl Snapshots {
         }
         self.retry_at_ms = cx.now_ms() + SNAPSHOT_RETRY_MS;
         self.restored = None;
-        self.records_before = in_flight.submitted_records;
-        self.bytes_before = in_flight.submitted_bytes;
+        self.is_extra = !is_regular;
+        if is_regular {
+            self.records_before = in_flight.submitted_records;
+            self.bytes_before = in_flight.submitted_bytes;
+        }
         let is_urgent = level != SpaceLevel::Ample || damage == Some(Damage::Log);
         cx.effects.snapshot.push(SnapshotOp::Begin { base: base_of_state(cx), is_urgent });
         self.repair.on_snapshot_begun(damage);
@@ -253,6 +261,7 @@ impl Snapshots {
             return self.fail_waiters(&restore_in_progress(), cx);
         }
         cx.effects.snapshot.push(SnapshotOp::BeginBackup { base: base_of_state(cx), bytes: state_bytes(&cx.tree) });
+        self.is_extra = false;
         self.begin_encoding(Purpose::Backups, cx);
     }
 
@@ -308,7 +317,7 @@ impl Snapshots {
     }
 
     fn finish(&mut self, digest: u128, znodes: u64, cx: &mut Context) {
-        cx.effects.snapshot.push(SnapshotOp::Finish { digest, znodes });
+        cx.effects.snapshot.push(SnapshotOp::Finish { digest, znodes, is_extra: self.is_extra });
         self.state = State::Verifying;
     }
 

@@ -5,6 +5,7 @@
 //! its caller leaves, and gives up its turn if its caller reads too slowly while others wait.
 
 use std::collections::HashMap;
+use std::io::ErrorKind;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
@@ -76,14 +77,24 @@ impl DiskHistory {
     ) -> impl Future<Output = ()> + Send {
         handles.disk_history.reader.get_or_init(|| reader.clone());
         async move {
+            let mut has_failed = false;
             loop {
                 let reader = reader.clone();
                 let timeline = handles.published.header().timeline;
                 let now_ms = handles.clock.now().wall_ms;
                 match tokio::task::spawn_blocking(move || reader.prune(&retention, timeline, now_ms)).await {
-                    Ok(Ok(oldest)) => *handles.disk_history.since_ms.lock() = oldest.map(|base| base.time_ms),
-                    // The disk threads report a disk that fails, and a file may just have been purged.
-                    Ok(Err(error)) => tracing::debug!(%error, "archive not pruned"),
+                    Ok(Ok(oldest)) => {
+                        *handles.disk_history.since_ms.lock() = oldest.map(|base| base.time_ms);
+                        has_failed = false;
+                    }
+                    // A file may just have been purged.
+                    Ok(Err(error)) if has_failed || error.source.kind() == ErrorKind::NotFound => {
+                        tracing::debug!(%error, "archive not pruned");
+                    }
+                    Ok(Err(error)) => {
+                        tracing::warn!(%error, "archive not pruned; if an archived file stays unreadable, delete it");
+                        has_failed = true;
+                    }
                     Err(_) => return,
                 }
                 sleep(PRUNE_INTERVAL).await;

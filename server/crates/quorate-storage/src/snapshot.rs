@@ -69,6 +69,9 @@ pub struct SnapshotInfo {
     pub file_bytes: u64,
     /// Whether this process has read and verified the whole file.
     pub verified: bool,
+    /// An extra snapshot is only a base for reading the past, and must not cost any of that past. So it does not take
+    /// the place of an older one, unless space is short. Known once the snapshot is verified.
+    pub is_extra: bool,
 }
 
 /// Why an operation on a snapshot failed. None of these errors is fatal.
@@ -166,6 +169,7 @@ impl<D: Disk> Snapshots<D> {
                     generation: self.generation(),
                     file_bytes: reader.file_bytes(),
                     verified: false,
+                    is_extra: false,
                 };
                 self.infos.insert(zxid, info);
                 Ok(())
@@ -240,7 +244,10 @@ impl<D: Disk> Snapshots<D> {
     pub fn verify(&mut self, zxid: Zxid) -> Result<SnapshotFooter, SnapshotError> {
         let read = self.read(zxid).and_then(SnapshotReader::read_to_end);
         match (&read, self.infos.get_mut(&zxid)) {
-            (Ok(_), Some(info)) => info.verified = true,
+            (Ok(footer), Some(info)) => {
+                info.verified = true;
+                info.is_extra = footer.is_extra();
+            }
             (Err(SnapshotError::Corrupt(corruption)), _) => {
                 self.damaged.push(corruption.clone());
                 self.infos.remove(&zxid);
@@ -337,14 +344,15 @@ impl<D: Disk> Snapshots<D> {
         self.dir.data_dir().remove_other_generations(self.generation())
     }
 
-    /// Keeps the newest [`crate::Options::snapshots_kept`] verified snapshots, and removes older ones. Verifies
-    /// snapshots where necessary. Returns the oldest snapshot that is kept, for [`crate::Log::purge`]. If fewer
-    /// snapshots are valid, removes nothing and returns `None`.
+    /// Keeps the newest [`crate::Options::snapshots_kept`] verified snapshots, and up to as many
+    /// [extra](SnapshotInfo::is_extra) ones among them. Removes the others, and verifies snapshots where necessary.
+    /// Returns the oldest snapshot that is kept, for [`crate::Log::purge`], or `None` if fewer snapshots are valid.
     ///
     /// # Errors
     /// See [`SnapshotError`].
     pub fn purge(&mut self) -> Result<Option<Zxid>, SnapshotError> {
-        self.purge_except(self.kept_min, if self.archives { Disposal::Archive } else { Disposal::Remove })
+        let disposal = if self.archives { Disposal::Archive } else { Disposal::Remove };
+        self.purge_except(self.kept_min, self.kept_min, disposal)
     }
 
     /// Purges all snapshots except the newest verified one. With [`Disposal::Remove`], the whole archive goes too. See
@@ -356,7 +364,7 @@ impl<D: Disk> Snapshots<D> {
         if self.archives && disposal == Disposal::Remove {
             archive::clear(self.dir.data_dir(), self.generation())?;
         }
-        self.purge_except(1, if self.archives { disposal } else { Disposal::Remove })
+        self.purge_except(1, 0, if self.archives { disposal } else { Disposal::Remove })
     }
 
     /// Reserves `bytes` for the next snapshot, or as much as possible, and returns how much is reserved. With
@@ -384,8 +392,21 @@ impl<D: Disk> Snapshots<D> {
         Ok(())
     }
 
-    fn purge_except(&mut self, kept: usize, disposal: Disposal) -> Result<Option<Zxid>, SnapshotError> {
+    /// Whether a snapshot is extra, and leaves room for the reserve of the next one, which may be larger.
+    fn is_affordable_extra(&self, zxid: Zxid) -> bool {
+        let SnapshotInfo { is_extra, file_bytes, .. } = self.infos[&zxid];
+        is_extra && self.dir.data_dir().disk.free_bytes().is_ok_and(|free_bytes| free_bytes >= 2 * file_bytes)
+    }
+
+    /// With an `extras_max` of 0, extra snapshots count like the others.
+    fn purge_except(
+        &mut self,
+        kept: usize,
+        extras_max: usize,
+        disposal: Disposal,
+    ) -> Result<Option<Zxid>, SnapshotError> {
         let mut verified = 0;
+        let mut extras = 0;
         let mut oldest_kept = None;
         let newest_first: Vec<Zxid> = self.infos.keys().rev().copied().collect();
         for zxid in newest_first {
@@ -395,6 +416,12 @@ impl<D: Disk> Snapshots<D> {
             }
             let is_verified = self.infos.get(&zxid).is_some_and(|info| info.verified);
             match if is_verified { self.read(zxid).map(drop) } else { self.verify(zxid).map(drop) } {
+                Ok(()) if extras_max > 0 && self.is_affordable_extra(zxid) => {
+                    extras += 1;
+                    if extras > extras_max {
+                        self.remove(zxid, Disposal::Remove)?;
+                    }
+                }
                 Ok(()) => verified += 1,
                 // A damaged snapshot does not count, and stays on the disk for an operator.
                 Err(SnapshotError::Corrupt(_)) => {}

@@ -465,7 +465,7 @@ fn newest_snapshot_in_log<D: Disk>(
             Err(SnapshotError::Corrupt(corruption)) => return Err(OpenError::Corrupt(corruption)),
             Err(SnapshotError::NotFound(_)) => continue,
         };
-        return Ok(Some((SnapshotInfo { verified: true, ..info }, header, footer)));
+        return Ok(Some((SnapshotInfo { verified: true, is_extra: footer.is_extra(), ..info }, header, footer)));
     }
     if log.start().zxid == Zxid::ZERO {
         return Ok(None);

@@ -218,6 +218,42 @@ async fn history_begins_anew_at_a_restore() {
 }
 
 #[tokio::test]
+async fn restores_leave_the_log_that_is_needed_to_correct_them() {
+    let Shop { server, operator, .. } = &Shop::start_with(SMALL);
+    write_megabytes(operator, 10).await;
+    operator.all_ok(&["backup saved", "put /app good"]);
+    let good = operator.last_zxid();
+    operator.ok("put /app bad");
+    let bad = operator.last_zxid();
+    let log = format!("--log {}", server.data_dir().display());
+    let snapshots = || server.log().matches("snapshot written").count();
+    for _ in 0..4 {
+        let before = snapshots();
+        operator.ok(&format!("restore {log} --to {bad} --yes"));
+        wait::until("the snapshot after the restore", async || snapshots() > before).await;
+    }
+    assert!(operator.ok(&format!("export /app {log} --at {good}")).contains("good"));
+}
+
+#[tokio::test]
+async fn archive_outlasts_a_snapshot_that_cannot_be_read() {
+    let Shop { server, ann, .. } = &mut Shop::start_with(&format!("{SMALL} --log-retention 3d"));
+    while archive(&server.data_dir(), "snap").is_empty() {
+        write_megabytes(ann, 2).await;
+    }
+    server.stop();
+    let snapshot = archive(&server.data_dir(), "snap").remove(0);
+    std::fs::remove_file(&snapshot).unwrap();
+    std::fs::create_dir(&snapshot).unwrap();
+    // Without its first segment, the log can be replayed only from a snapshot.
+    std::fs::remove_file(&archive(&server.data_dir(), "log")[0]).unwrap();
+    let files = archive(&server.data_dir(), "");
+    server.restart();
+    wait::until("a warning", async || server.log().contains("archive not pruned")).await;
+    assert!(files.iter().all(|file| file.exists()));
+}
+
+#[tokio::test]
 async fn other_servers_are_asked_if_one_has_lost_its_archive_or_has_a_damaged_one() {
     let arguments = format!("{SMALL} --log-retention 1h").split(' ').map(str::to_owned).collect();
     let ensemble = Ensemble::start_with(EnsembleOptions { arguments, ..EnsembleOptions::default() });

@@ -146,7 +146,7 @@ mod tests {
         let disk = Disk::start(log, snapshots, &handles.inbox, &handles.metrics).unwrap();
 
         let position = LogPosition { zxid: Zxid(7), chain: 1 };
-        let info = SnapshotInfo { position, generation: 2, file_bytes: 0, verified: true };
+        let info = SnapshotInfo { position, generation: 2, file_bytes: 0, verified: true, is_extra: false };
         let base = SnapshotBase { position, epochs: Vec::new(), configs: Bytes::new() };
         let permits = Arc::new(Semaphore::new(1));
         let permit = ReceivePermit(Arc::clone(&permits).try_acquire_owned().unwrap());

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use quorate_replica::history::PastState;
 use quorate_replica::{Interruption, Question, Replay};
 use quorate_storage::archive::Base;
-use quorate_storage::{Disk, IoError, Retention, StoredLog};
+use quorate_storage::{Disk, IoError, Retention, SnapshotError, StoredLog};
 use quorate_sync::Mutex;
 use quorate_tree::{Excerpt, ExcerptDecoder, Scope, Tenants, time_and_timeline};
 use quorate_types::{Caller, Code, Error, LogPosition, Timeline, Zxid};
@@ -64,7 +64,7 @@ impl<D: Disk> LogReader<D> {
     /// which the log can be replayed.
     ///
     /// # Errors
-    /// None is fatal.
+    /// None is fatal. If a file cannot be read, nothing is removed: it may be readable again at the next call.
     pub fn prune(
         &self,
         retention: &Retention,
@@ -72,7 +72,10 @@ impl<D: Disk> LogReader<D> {
         now_ms: i64,
     ) -> Result<Option<Base>, IoError> {
         let log = self.list()?;
-        let (bases, first_current) = bases_of(&log, current);
+        let Bases { readable: bases, first_current, failure } = bases_of(&log, current);
+        if let Some(error) = failure {
+            return Err(error);
+        }
         let oldest = log.prune(&bases, retention, now_ms)?;
         let first_current = bases.get(first_current).copied();
         Ok(oldest.zip(first_current).map(|(oldest, first)| if oldest.zxid < first.zxid { first } else { oldest }))
@@ -92,7 +95,7 @@ impl<D: Disk> LogReader<D> {
         mut on_progress: impl FnMut(Progress) -> Result<(), Error>,
     ) -> Result<Replay, Error> {
         let log = self.list().map_err(|error| damage_error(&error.to_string()))?;
-        let (mut bases, _) = bases_of(&log, None);
+        let mut bases = bases_of(&log, None).readable;
         bases.retain(|base| base.zxid <= present);
         let first = bases.iter().rposition(|base| question.is_covered_from(state_of(base))).unwrap_or(0);
         let scope = question.scope(caller, tenants);
@@ -183,24 +186,39 @@ fn follow<D: Disk>(
     }
 }
 
-/// Returns the bases, oldest first, and the index after the last one that is known to be of another timeline than
-/// `current`. Leaves out snapshots whose beginning is unreadable.
-fn bases_of<D: Disk>(log: &StoredLog<D>, current: Option<Timeline>) -> (Vec<Base>, usize) {
-    let mut bases = Vec::new();
-    let mut first_current = 0;
+/// The states from which a log can be replayed.
+#[derive(Default)]
+struct Bases {
+    /// Oldest first, without the snapshots whose beginning is corrupt or cannot be read.
+    readable: Vec<Base>,
+    /// The index after the last base that is known to be of an earlier timeline.
+    first_current: usize,
+    /// Why a snapshot is left out that may be intact.
+    failure: Option<IoError>,
+}
+
+fn bases_of<D: Disk>(log: &StoredLog<D>, current: Option<Timeline>) -> Bases {
+    let mut bases = Bases::default();
     if log.start() == Zxid::ZERO {
-        bases.push(Base::default());
+        bases.readable.push(Base::default());
     }
     for zxid in log.snapshots() {
-        let Ok(mut snapshot) = log.read_snapshot(zxid) else { continue };
-        let Ok(Some(chunk)) = snapshot.next_chunk() else { continue };
+        let beginning = log.read_snapshot(zxid).and_then(|mut file| Ok((file.next_chunk()?, file.file_bytes())));
+        let (chunk, bytes) = match beginning {
+            Ok((Some(chunk), bytes)) => (chunk, bytes),
+            Ok((None, _)) | Err(SnapshotError::Corrupt(_) | SnapshotError::NotFound(_)) => continue,
+            Err(SnapshotError::Io(error) | SnapshotError::Full(error)) => {
+                bases.failure = Some(error);
+                continue;
+            }
+        };
         let Ok((time_ms, timeline)) = time_and_timeline(&chunk) else { continue };
-        bases.push(Base { zxid, time_ms, bytes: snapshot.file_bytes() });
+        bases.readable.push(Base { zxid, time_ms, bytes });
         if timeline.zip(current).is_some_and(|(timeline, current)| timeline.id != current.id) {
-            first_current = bases.len();
+            bases.first_current = bases.readable.len();
         }
     }
-    (bases, first_current)
+    bases
 }
 
 fn state_of(base: &Base) -> PastState {

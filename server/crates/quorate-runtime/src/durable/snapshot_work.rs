@@ -176,10 +176,10 @@ impl<D: Disk> SnapshotWork<D> {
                 }
                 Ok(Some(DiskInput::SnapshotReady))
             }
-            SnapshotOp::Finish { digest, znodes } => {
+            SnapshotOp::Finish { digest, znodes, is_extra } => {
                 let mut footer = SnapshotFooter { digest, ..SnapshotFooter::default() };
-                // The other counts are unused.
                 footer.counts[0] = znodes;
+                footer.set_extra(is_extra);
                 let writer = match self.writer.take() {
                     Some(Writer::Snapshot(writer)) => writer,
                     Some(Writer::Backup(writer)) => return Ok(Some(DiskInput::BackupWritten(writer.finish(&footer)?))),

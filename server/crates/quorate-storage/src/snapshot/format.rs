@@ -25,8 +25,11 @@ pub const CONFIG_BYTES_MAX: usize = 1024 * 1024;
 /// Maximum number of epochs in a header. Servers write at most half as many.
 pub const EPOCHS_MAX: usize = 1024 * 1024;
 
-/// The number of counts in a footer. The writer defines their meaning.
+/// The number of counts in a footer. The writer defines the meaning of all but one.
 pub const COUNTS: usize = 4;
+
+/// This count is 1 in an extra snapshot. Releases that do not know it ignore it.
+const EXTRA_COUNT: usize = 2;
 
 pub(crate) const HEADER_BYTES: usize = 48;
 pub(crate) const CHUNK_HEADER_BYTES: usize = 20;
@@ -44,6 +47,17 @@ pub struct SnapshotFooter {
     pub digest: u128,
     /// Defined by the writer, to be compared with the loaded state.
     pub counts: [u64; COUNTS],
+}
+
+impl SnapshotFooter {
+    /// Whether the snapshot is [extra](super::SnapshotInfo::is_extra).
+    pub(crate) fn is_extra(&self) -> bool {
+        self.counts[EXTRA_COUNT] == 1
+    }
+
+    pub fn set_extra(&mut self, is_extra: bool) {
+        self.counts[EXTRA_COUNT] = is_extra.into();
+    }
 }
 
 /// The lengths in the fixed part of a header.

@@ -42,9 +42,19 @@ fn chunk(zxid: u64, index: u64) -> Bytes {
 }
 
 fn write(snapshots: &mut Snapshots<SimDisk>, zxid: u64) {
+    write_with(snapshots, zxid, &footer(zxid));
+}
+
+fn write_extra(snapshots: &mut Snapshots<SimDisk>, zxid: u64) {
+    let mut footer = footer(zxid);
+    footer.set_extra(true);
+    write_with(snapshots, zxid, &footer);
+}
+
+fn write_with(snapshots: &mut Snapshots<SimDisk>, zxid: u64, footer: &SnapshotFooter) {
     let mut writer = snapshots.begin(&header(zxid)).unwrap();
     (0..3).for_each(|index| writer.write_chunk(&chunk(zxid, index)).unwrap());
-    let info = writer.finish(&footer(zxid), || true).unwrap().unwrap();
+    let info = writer.finish(footer, || true).unwrap().unwrap();
     snapshots.add(info);
 }
 
@@ -153,6 +163,39 @@ fn purge_keeps_newest_verified_snapshots() {
     assert_eq!(snapshots.purge().unwrap(), Some(Zxid(3)), "5 and 3 are undamaged");
     assert_eq!(zxids(&snapshots), [3, 5]);
     assert_eq!(snapshots.purge().unwrap(), Some(Zxid(3)));
+}
+
+#[test]
+fn extra_snapshots_replace_only_each_other_also_after_a_restart() {
+    let disk = SimDisk::new(1, Faults::default());
+    let mut snapshots = open(&disk);
+    write(&mut snapshots, 1);
+    write(&mut snapshots, 2);
+    for zxid in 3..=5 {
+        write_extra(&mut snapshots, zxid);
+        assert_eq!(snapshots.purge().unwrap(), Some(Zxid(1)));
+    }
+    assert_eq!(zxids(&snapshots), [1, 2, 4, 5]);
+
+    let mut snapshots = open(&disk.crash(Crash::Process));
+    write(&mut snapshots, 6);
+    assert_eq!(snapshots.purge().unwrap(), Some(Zxid(2)));
+    write(&mut snapshots, 7);
+    assert_eq!(snapshots.purge().unwrap(), Some(Zxid(6)));
+    assert_eq!(zxids(&snapshots), [6, 7]);
+}
+
+#[test]
+fn extra_snapshot_replaces_others_if_space_is_short() {
+    let disk = SimDisk::new(1, Faults::default());
+    let mut snapshots = open(&disk);
+    write(&mut snapshots, 1);
+    write(&mut snapshots, 2);
+    write_extra(&mut snapshots, 3);
+    let capacity_bytes = snapshots.list().map(|info| info.file_bytes).sum();
+    disk.set_faults(Faults { capacity_bytes, ..disk.faults() });
+    assert_eq!(snapshots.purge().unwrap(), Some(Zxid(2)));
+    assert_eq!(snapshots.purge_all_but_newest(Disposal::Remove).unwrap(), Some(Zxid(3)));
 }
 
 #[test]

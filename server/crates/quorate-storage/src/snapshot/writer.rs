@@ -139,7 +139,7 @@ impl<D: Disk> SnapshotWriter<D> {
         let position = self.position;
         let generation = self.generation;
         let file_bytes = self.len;
-        Ok(Some(SnapshotInfo { position, generation, file_bytes, verified: true }))
+        Ok(Some(SnapshotInfo { position, generation, file_bytes, verified: true, is_extra: footer.is_extra() }))
     }
 
     /// Reads the file back. Returns `false` if the snapshot is not wanted any more.

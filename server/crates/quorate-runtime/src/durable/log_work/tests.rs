@@ -335,7 +335,13 @@ fn snapshot_is_installed_when_space_is_free() {
     let base = LogPosition { zxid: Zxid::new(Epoch(3), 7), chain: 77 };
     // Directory of a received snapshot.
     fixture.disk.create_dir("gen-0000000002").unwrap();
-    fixture.work.set_received(SnapshotInfo { position: base, generation: 2, file_bytes: 0, verified: true });
+    fixture.work.set_received(SnapshotInfo {
+        position: base,
+        generation: 2,
+        file_bytes: 0,
+        verified: true,
+        is_extra: false,
+    });
     fixture.fill_the_disk();
     fixture.token += 1;
     assert_eq!(fixture.write(vec![DiskOp::Install { token: fixture.token, base }]), [EXHAUSTED]);
