@@ -333,3 +333,22 @@ func TestStallBehindABacklogTakesTheBalancedConnection(t *testing.T) {
 		t.Error("a backlog, although the next keep-alive is not overdue")
 	}
 }
+
+func TestReplyThatWasUnderWayWhenTheStallBeganKeepsNoConnection(t *testing.T) {
+	hasServed := func(silence, roundTrip time.Duration) (found bool) {
+		synctest.Test(t, func(*testing.T) {
+			var c connection
+			c.recordService()
+			c.answeredCallSentAt = time.Now().Add(-roundTrip)
+			time.Sleep(silence)
+			found = c.hasServed(3 * time.Second)
+		})
+		return found
+	}
+	if hasServed(2900*time.Millisecond, 50*time.Millisecond) || hasServed(2*time.Second, 950*time.Millisecond) {
+		t.Error("a reply counts that may be older than the stall")
+	}
+	if !hasServed(2*time.Second, 50*time.Millisecond) {
+		t.Error("the reply to a later call does not count")
+	}
+}

@@ -82,7 +82,14 @@ func (c *connection) recordServer(id uint32) {
 // stream that fails is then replaced alone. A new connection would spread all streams over all servers again, so that
 // another one would fail.
 func (c *connection) hasOtherServer(within time.Duration) bool {
-	return c.isBalanced && time.Since(c.servedAt) < within && !c.hasBacklog(within) && !c.isBroken()
+	return c.isBalanced && c.hasServed(within) && !c.hasBacklog(within) && !c.isBroken()
+}
+
+// hasServed tells whether a server has served within this time. A reply at the start of that time does not count: it
+// may have left a proxy that has died since.
+func (c *connection) hasServed(within time.Duration) bool {
+	isAlive := time.Since(c.servedAt) < within/2 || time.Since(c.answeredCallSentAt) < within/8*7
+	return time.Since(c.servedAt) < within && isAlive
 }
 
 // hasBacklog tells whether more small replies arrive than the link carries, so that no stream can overtake them. Only a

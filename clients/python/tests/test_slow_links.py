@@ -543,6 +543,16 @@ def test_stall_behind_a_backlog_takes_the_balanced_connection(clock, gap, is_ove
     assert servers.has_other(3), "the next keep-alive is not overdue"
 
 
+@pytest.mark.parametrize(("silence", "round_trip", "is_kept"), [(2.9, 0.05, False), (2, 0.95, False), (2, 0.05, True)])
+def test_reply_that_was_under_way_when_the_stall_began_keeps_no_connection(clock, silence, round_trip, is_kept):
+    servers = Servers()
+    servers.is_balanced = True
+    servers.record_service(clock.now)
+    servers.record_answered_call(clock.now - round_trip)
+    clock.now += silence
+    assert servers.has_other(3) == is_kept
+
+
 def send_as(server_id, peer, stream_id, message):
     message.header.server_id = server_id
     peer.send(stream_id, message)

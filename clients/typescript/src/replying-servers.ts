@@ -93,6 +93,8 @@ export class ReplyingServers {
     const now = performance.now();
     const isBusy = now - this.#servedAt < BACKLOG_PAUSE_MS && now - this.#busySince >= withinMs / 2;
     const hasBacklog = isBusy && now - Math.max(this.#answeredCallSentAt, this.#nextKeepAliveAt) > withinMs;
-    return this.#isBalanced && now - this.#servedAt < withinMs && !hasBacklog;
+    // A reply at the start of the wait may have left a proxy that has died since.
+    const isAlive = now - this.#servedAt < withinMs / 2 || now - this.#answeredCallSentAt < (withinMs * 7) / 8;
+    return this.#isBalanced && now - this.#servedAt < withinMs && isAlive && !hasBacklog;
   }
 }

@@ -510,6 +510,17 @@ test("a stall behind a backlog takes the balanced connection", () => {
   assert.deepEqual([isKept(100, 14_000, 10_000), isKept(100, 12_000, 10_000)], [false, true]);
 });
 
+test("a reply that was under way when the stall began keeps no connection", () => {
+  const isKept = (silenceMs: number, roundTripMs: number) => {
+    const servers = new ReplyingServers();
+    const repliedAt = performance.now() - silenceMs;
+    for (const serverId of [1, 2]) servers.record({ ...header(1n), timelineId: 0n, serverId }, true, repliedAt);
+    servers.recordAnsweredKeepAlive(repliedAt - roundTripMs, 0);
+    return servers.hasOtherServer(30_000);
+  };
+  assert.deepEqual([isKept(29_000, 500), isKept(20_000, 9_500), isKept(20_000, 500)], [false, false, true]);
+});
+
 test("a watch that has not started is replaced once its connection turns out to be balanced", async (context) => {
   const setup = await start(context, 3);
   const { peer, client, rpcs, pass } = setup;

@@ -54,7 +54,9 @@ impl Servers {
     pub(super) fn has_other(&self, within: Duration) -> bool {
         let is_busy = is_within(self.served_at, BACKLOG_PAUSE) && !is_within(self.busy_since, within / 2);
         let has_backlog = is_busy && !is_within(self.answered_call_sent_at, within);
-        self.is_balanced && is_within(self.served_at, within) && !has_backlog
+        // A reply at the start of the wait may have left a proxy that has died since.
+        let is_alive = is_within(self.served_at, within / 2) || is_within(self.answered_call_sent_at, within * 7 / 8);
+        self.is_balanced && is_within(self.served_at, within) && is_alive && !has_backlog
     }
 }
 
@@ -76,6 +78,17 @@ mod tests {
             }
             servers.record_answered_call(Instant::now() - Duration::from_secs(answered_ago_s));
             assert_eq!(servers.has_other(Duration::from_secs(3)), is_kept, "{gap_ms} {answered_ago_s}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn reply_that_was_under_way_when_the_stall_began_keeps_no_connection() {
+        for (silence_ms, round_trip_ms, is_kept) in [(2_900, 50, false), (2_000, 950, false), (2_000, 50, true)] {
+            let mut servers = Servers { is_balanced: true, ..Servers::default() };
+            servers.record(&Header { role: Role::Following, ..Header::default() });
+            servers.record_answered_call(Instant::now() - Duration::from_millis(round_trip_ms));
+            tokio::time::advance(Duration::from_millis(silence_ms)).await;
+            assert_eq!(servers.has_other(Duration::from_secs(3)), is_kept, "{silence_ms} {round_trip_ms}");
         }
     }
 }

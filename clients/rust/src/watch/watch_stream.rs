@@ -361,7 +361,7 @@ impl WatchStream {
         let is_unavailable = matches!(error.reason(), Reason::ConnectionLost | Reason::Timeout | Reason::Unavailable);
         let may_be_broken = is_unavailable || self.failures > 1;
         // The connection has only watches. Quiet ones show that their servers serve only once in a progress interval.
-        let has_other_server = connection.has_other_server(self.core.stall_timeout.max(self.stall_timeout / 2));
+        let has_other_server = connection.has_other_server(self.core.stall_timeout.max(self.stall_timeout));
         // After the first failure, the next stream shows whether the connection works.
         let is_replaced_alone = has_other_server && (self.failures == 1 || !error.may_be_of_connection());
         if may_be_broken && !is_replaced_alone && !self.connections.check_health_for_other_callers(connection).await {

@@ -39,7 +39,10 @@ class Servers:
     def has_other(self, within: float) -> bool:
         """Returns whether the connection is balanced, one of its servers has served in these last seconds, and no
         backlog explains the stall of a stream."""
-        return self.is_balanced and time.monotonic() - self.served_at < within and not self._has_backlog(within)
+        now = time.monotonic()
+        # A reply at the start of the wait may have left a proxy that has died since.
+        is_alive = now - self.served_at < within / 2 or now - self.answered_call_sent_at < within * 7 / 8
+        return self.is_balanced and now - self.served_at < within and is_alive and not self._has_backlog(within)
 
     def _has_backlog(self, within: float) -> bool:
         now = time.monotonic()

@@ -109,6 +109,9 @@ final class ServersBehind {
     boolean isBusy = now - servedAt < BACKLOG_PAUSE_NANOS && now - busySince >= withinNanos / 2;
     long unansweredNanos = Math.min(now - answeredCallSentAt, now - nextKeepAliveAt);
     boolean hasBacklog = isBusy && unansweredNanos > withinNanos;
-    return isBalanced && hasServed && now - servedAt < withinNanos && !hasBacklog;
+    // A reply at the start of the wait may have left a proxy that has died since.
+    boolean isAlive =
+        now - servedAt < withinNanos / 2 || now - answeredCallSentAt < withinNanos / 8 * 7;
+    return isBalanced && hasServed && now - servedAt < withinNanos && isAlive && !hasBacklog;
   }
 }

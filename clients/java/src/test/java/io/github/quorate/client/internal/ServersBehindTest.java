@@ -31,6 +31,16 @@ class ServersBehindTest {
   }
 
   @Test
+  void replyThatWasUnderWayWhenTheStallBeganKeepsNoConnection() {
+    receiveReplies(Duration.ofMillis(600));
+    now.addAndGet(Duration.ofSeconds(2).toNanos());
+    servers.recordAnsweredCall(secondsAgo(3));
+    assertFalse(servers.hasOther(WITHIN));
+    servers.recordAnsweredCall(secondsAgo(2));
+    assertTrue(servers.hasOther(WITHIN));
+  }
+
+  @Test
   void backlogTakesTheConnectionUnlessACallOvertakesIt() {
     receiveReplies(Duration.ofMillis(100));
     servers.recordAnsweredCall(secondsAgo(4));
