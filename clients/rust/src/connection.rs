@@ -27,8 +27,8 @@ use std::collections::BTreeMap;
 use std::error::Error as _;
 use std::fmt::Debug;
 use std::pin::pin;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use quorate_proto::rpc::transport::{HealthCheck, Outcome, Transport};
@@ -94,8 +94,8 @@ pub(crate) struct Connection {
     servers: Mutex<Servers>,
     /// Set when the client stops using the connection. Streams on it then end.
     retired: watch::Sender<bool>,
-    /// Set when the reason is that the server has stopped replying.
-    abandoned: watch::Sender<bool>,
+    /// Set when the reason is that the server has stopped replying, and another connection has had a reply since.
+    superseded: watch::Sender<bool>,
     /// The id of the last server that has stalled on a Channel while the connection stayed.
     stalled_server: watch::Sender<u32>,
     response_check: ResponseCheck,
@@ -119,7 +119,7 @@ impl Connection {
             exposed_address: None,
             servers: Mutex::default(),
             retired: watch::Sender::new(false),
-            abandoned: watch::Sender::new(false),
+            superseded: watch::Sender::new(false),
             stalled_server: watch::Sender::new(0),
             response_check: ResponseCheck::default(),
             needs_unary_calls: AtomicBool::new(false),
@@ -272,9 +272,9 @@ impl Connection {
         let _ = self.retired.subscribe().wait_for(|retired| *retired).await;
     }
 
-    /// Returns when the connection is retired because its server has stopped replying.
-    pub(crate) async fn abandoned(&self) {
-        let _ = self.abandoned.subscribe().wait_for(|abandoned| *abandoned).await;
+    /// Returns when the connection is retired because its server has stopped replying, and another server has served.
+    pub(crate) async fn superseded(&self) {
+        let _ = self.superseded.subscribe().wait_for(|superseded| *superseded).await;
     }
 
     /// Returns when a server for which `is_own` holds is next [given up](ConnectionManager::give_up_server).
@@ -323,6 +323,8 @@ struct State {
     failures_since_reply: u32,
     /// Number of servers that were left for lack of a leader, since the last reply of a server with one.
     leaderless: usize,
+    /// The connections whose servers have stopped replying, since the last reply of a server with a leader.
+    abandoned: Vec<Weak<Connection>>,
     last_failure: Option<Error>,
     /// Indexes of addresses without the gRPC API, and messages for users. The next connection attempt to such an
     /// address fails with the message.
@@ -486,7 +488,9 @@ impl ConnectionManager {
     /// the calls in progress can still succeed.
     pub(crate) fn abandon(&self, connection: &Arc<Connection>) {
         self.retire(connection);
-        connection.abandoned.send_replace(true);
+        let mut state = self.state.lock();
+        state.abandoned.retain(|other| other.upgrade().is_some_and(|other| !Arc::ptr_eq(&other, connection)));
+        state.abandoned.push(Arc::downgrade(connection));
     }
 
     /// Ends the other Channels at a server that has stalled, on a connection that stays. An idle one would cost its
@@ -533,8 +537,14 @@ impl ConnectionManager {
         if header.role == Role::Looking {
             drop(state);
             self.record_looking(connection);
-        } else {
-            state.leaderless = 0;
+            return;
+        }
+        state.leaderless = 0;
+        let abandoned = std::mem::take(&mut state.abandoned);
+        drop(state);
+        // A reply on an abandoned connection shows that its server was only paused.
+        for other in abandoned.iter().filter_map(Weak::upgrade).filter(|other| !Arc::ptr_eq(other, connection)) {
+            other.superseded.send_replace(true);
         }
     }
 

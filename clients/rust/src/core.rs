@@ -9,9 +9,10 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 use tonic::Status;
 
+use self::execute::wait_before_retry;
 use self::observed_state::ObservedState;
 use self::request_ids::RequestIds;
 use crate::connection::authorized_transport::AuthorizedTransport;
@@ -214,8 +215,9 @@ impl Core {
         call(self.authorize(deadline, connection).await?).await
     }
 
-    /// Starts a download, which cannot be repeated once its caller has used a part of it. Until then, it gets a second
-    /// attempt if the connection is lost: nothing notices that a connection has broken until a call uses it.
+    /// Starts a download, which cannot be repeated once its caller has used a part of it. Until then, it is retried
+    /// while it is throttled. It also gets a second attempt if the connection is lost: nothing notices that a connection
+    /// has broken until a call uses it.
     pub(crate) async fn start_download<T, C>(
         &self,
         deadline: Instant,
@@ -225,11 +227,17 @@ impl Core {
         C: Future<Output = Result<T, Status>>,
     {
         let mut may_repeat = true;
+        let mut refusals = 0;
         loop {
             let connection = self.connection(deadline).await?;
             let call = |transport| self.await_reply(deadline, &connection, start(transport));
             match self.call_with_token(deadline, &connection, call).await {
                 Err(error) if may_repeat && error.reason() == Reason::ConnectionLost => may_repeat = false,
+                Err(error) if error.reason() == Reason::Throttled => {
+                    refusals += 1;
+                    let is_write = false;
+                    sleep(wait_before_retry(self, &error, refusals, is_write, deadline).ok_or(error)?).await;
+                }
                 outcome => return Ok((connection, outcome?)),
             }
         }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, Either};
 use quorate_proto::v1;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::core::backoff::Backoff;
 use crate::core::request_ids::RequestIdGuard;
@@ -25,6 +25,9 @@ const LAST_ATTEMPT_MIN: Duration = Duration::from_millis(200);
 /// The same for a read. Timers round up to whole milliseconds, and an attempt that begins at the deadline would only
 /// replace the server's error by a timeout.
 const LAST_READ_MIN: Duration = Duration::from_millis(3);
+
+/// After a pause of all servers, one of them can take this much longer than another to answer.
+const THAW_TIME: Duration = Duration::from_millis(500);
 
 /// [`Error::reason_name`] of a call above a rate limit of the caller's tenant. For an overloaded server, the name is
 /// `THROTTLED`.
@@ -263,8 +266,7 @@ impl Client {
         } else {
             self.core.stall_timeout
         };
-        // Such a write has no stall timeout. A gateway's other calls show whether the server hangs, and on a Channel
-        // the write would fail with them.
+        // Such a write has no stall timeout. A gateway's other calls show whether the server hangs while others serve.
         let ends_with_connection = !is_repeatable && self.core.has_independent_calls;
         let _unrepeatable = (!is_repeatable).then(|| connection.begin_unrepeatable());
         let sent_at = Instant::now();
@@ -278,10 +280,14 @@ impl Client {
             async move {
                 connection.record_call(self.core.stall_timeout);
                 let replying = timeout_at(deadline, connection.unless_stalled(Instant::now(), stall_timeout, call));
+                let given_up = async {
+                    connection.superseded().await;
+                    sleep(THAW_TIME).await;
+                };
                 let outcome = tokio::select! {
                     biased;
                     outcome = replying => outcome,
-                    () = connection.abandoned(), if ends_with_connection => return Err(stall_error()),
+                    () = given_up, if ends_with_connection => return Err(stall_error()),
                 };
                 match outcome {
                     Ok(Some(outcome)) => outcome.map_err(Error::from),

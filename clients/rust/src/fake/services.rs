@@ -441,6 +441,9 @@ impl ZnodeService for FakeServer {
     }
 
     async fn stream_tree(&self, _: Request<v1::StreamTreeRequest>) -> Result<Response<Self::StreamTreeStream>, Status> {
+        if let Fault::Refuse(reason) = self.state.lock().next_fault() {
+            return Err(refusal(reason, "refused", None));
+        }
         let (header, zxid, nodes) = {
             let state = self.state.lock();
             let node = |(path, (data, stat)): (&String, &(Option<bytes::Bytes>, v1::Stat))| v1::TreeNode {

@@ -106,6 +106,7 @@ async fn attempt<T, C: Future<Output = Reply<T>>>(
     call: &impl Fn(AuthorizedTransport, Duration) -> C,
 ) -> Result<T, Error> {
     let connection = core.connection(deadline).await?;
+    let _unrepeatable = is_write.then(|| connection.begin_unrepeatable());
     let call = |transport| {
         core.await_reply(deadline, &connection, call(transport, deadline.saturating_duration_since(Instant::now())))
     };

@@ -629,6 +629,31 @@ async fn unrepeatable_write_of_a_gateway_fails_when_its_server_is_left() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn unrepeatable_write_of_a_gateway_outlasts_a_pause_of_all_servers() {
+    let fake = FakeEnsemble::default();
+    let gateway = fake.builder().independent_calls().build();
+    gateway.set("/b", "").await.expect("connected to server 1");
+    let session = gateway.open_raw(Duration::from_secs(30)).await.expect("opened");
+    // The read stalls after 5 s, and is repeated at the next server, which replies first.
+    fake.state.lock().faults.extend([5_900, 5_900, 600].map(|ms| Fault::Slow(Duration::from_millis(ms))));
+    let write = gateway.set("/a", "").session(session.credential).send();
+    let (write, read) = tokio::join!(write, gateway.get("/b").send());
+    read.expect("server 2 replies");
+    write.expect("server 1 replies");
+    assert_eq!(fake.state.lock().connections, 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn throttled_tree_is_requested_again() {
+    let fake = FakeEnsemble::default();
+    let client = fake.client();
+    client.set("/a", "").await.expect("written");
+    fake.state.lock().faults.extend([Fault::Refuse(v1::ErrorReason::Throttled); 3]);
+    client.stream_tree("/").await.expect("the fourth attempt succeeds");
+    assert!(fake.state.lock().faults.is_empty());
+}
+
+#[tokio::test(start_paused = true)]
 async fn unrepeatable_write_of_a_gateway_outlasts_a_retirement_without_a_stall() {
     let fake = FakeEnsemble::default();
     let gateway = fake.builder().independent_calls().build();

@@ -76,6 +76,15 @@ async fn unrepeatable_write_survives_a_pause_although_a_balancer_has_other_serve
 }
 
 #[tokio::test(start_paused = true)]
+async fn administrative_write_survives_a_pause_although_a_balancer_has_other_servers() {
+    let fake = FakeEnsemble::default();
+    let client = builder_with_pauses(&fake, 4_000, 0).build();
+    client.set("/a", "").await.expect("connected");
+    sleep(PAUSE_AFTER + Duration::from_millis(1)).await;
+    client.create_tenant("shop").await.expect("the first connection delivers the reply");
+}
+
+#[tokio::test(start_paused = true)]
 async fn download_survives_a_pause_although_a_balancer_has_other_servers() {
     let fake = FakeEnsemble::default();
     let client = builder_with_pauses(&fake, 4_000, 0).build();
