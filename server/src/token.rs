@@ -313,6 +313,9 @@ impl Revoke {
     }
 }
 
+/// The time within which all lines of a pasted text arrive.
+const PASTE_TIME: Duration = Duration::from_millis(100);
+
 /// Reads the token from standard input. At a terminal, an empty line stands for the user's own token.
 fn read_token(global: &Global) -> Result<String, Failure> {
     let input = io::stdin().lock();
@@ -327,7 +330,13 @@ fn read_token(global: &Global) -> Result<String, Failure> {
         if !line.trim().is_empty() {
             return Ok(line.trim().to_owned());
         }
+        // A pasted text can begin with an empty line.
+        std::thread::sleep(PASTE_TIME);
+        if rustix::io::ioctl_fionread(io::stdin()).is_ok_and(|bytes| bytes > 0) {
+            continue;
+        }
         if let Some(("jwt", token)) = global.read_credentials()? {
+            print_message("This is your own token:");
             return Ok(token);
         }
         print_message("You have no token in QUORATE_TOKEN or a token file. Paste one.");

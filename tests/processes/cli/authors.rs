@@ -101,6 +101,8 @@ fn token_inspect_at_a_terminal_takes_the_own_token_or_asks_for_one() {
     let bob = Terminal::with_token(&server, &AuthFiles::create(), "bob");
     let shown = bob.show("token inspect", &ann.token);
     assert!(shown.contains(r#""sub": "ann""#), "{shown}");
+    let shown = bob.show("token inspect", &format!("\n{}", ann.token));
+    assert!(shown.contains(r#""sub": "ann""#), "{shown}");
     let shown = Terminal::of(&server).show("token inspect", &format!("\n{}", ann.token));
     assert!(shown.contains("Paste a token") && shown.contains(r#""sub": "ann""#), "{shown}");
 }
