@@ -33,7 +33,7 @@ async function startShop(t, ...settings) {
   await new Client(server.http, operator).send("POST", "tenants", { name: "shop" });
   const ann = mint("ann", "znode:read,znode:write", "--tenant", "shop");
   const bob = mint("bob", "znode:read,znode:write", "--tenant", "shop");
-  return { server, operator, ann, bob };
+  return { server, operator, ann, bob, mint };
 }
 
 test("a member of a tenant sees who has deleted 1,500 znodes, and has them back with one dialog", async (t) => {
@@ -243,6 +243,29 @@ test("a znode with another ACL than its parent keeps an owner, and no removed us
     await dialog(page).waitFor({ state: "hidden" });
     assert.deepEqual((await client.send("GET", `tree${key}?with=acl`)).znodes[0].acl, expected, top);
   }
+});
+
+test("a znode whose owners were replaced goes to nobody else", async (t) => {
+  const { server, mint } = await startShop(t);
+  const ann = mint("ann", "znode:read,znode:write", "--tenant", "shop", "--role", "team");
+  const admin = mint("tom", "znode:read,znode:write,tenant:admin", "--tenant", "shop");
+  const client = new Client(server.http, ann);
+  const owner = [{ scheme: "jwt", id: "local/ann", perms: "cdrwa" }];
+  await client.multi(["/team", "/team/key"].map((path) => ({ op: "create", path, data: "secret", acl: owner })));
+  await client.delete("/team/key");
+  await client.send("PUT", "acls/team", { acl: [{ scheme: "role", id: "local/team", perms: "cdrwa" }] });
+  const beginUndo = async (token) => {
+    const page = await openConsole(t, server.http);
+    await signIn(page, token);
+    await page.goto(`${server.http}/console/#/tree/team/key?tab=history`);
+    await undoAllButtons(transactionWith(page, "/team/key").filter({ hasText: "1 deleted" })).click();
+    return page;
+  };
+  await shows((await beginUndo(admin)).locator("body"), "quorate undo --keep-owners");
+  const page = await beginUndo(ann);
+  await button(dialog(page), "Undo").click();
+  await dialog(page).waitFor({ state: "hidden" });
+  assert.deepEqual((await client.send("GET", "tree/team/key?with=acl")).znodes[0].acl, owner);
 });
 
 test("a filter finds a mistake among heartbeats, and the log has it when the memory does not", async (t) => {

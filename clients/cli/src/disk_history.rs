@@ -70,6 +70,17 @@ pub(crate) struct Changes<'a> {
     /// The last txn; `None` for the present.
     pub(crate) through: Option<u64>,
     pub(crate) since: PointInTime,
+    pub(crate) extent: Extent,
+}
+
+/// How much of the past is read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Extent {
+    /// What one server has in memory.
+    Memory,
+    /// Like `All`, but txns that have changed only ephemeral znodes may be missing.
+    WithoutEphemeral,
+    All,
 }
 
 impl Changes<'_> {
@@ -83,6 +94,7 @@ impl Changes<'_> {
         let mut best = self.visit_at(client, &mut before, &mut visit).await;
         for other in others(client) {
             match &best {
+                _ if self.extent == Extent::Memory => break,
                 Ok(ControlFlow::Continue(reach)) if !reach.covers(self.since) => {}
                 Err(error) if depends_on_server(error) => {}
                 _ => break,
@@ -108,10 +120,14 @@ impl Changes<'_> {
         let request = |(zxid, index)| {
             client.history(self.top).recursive(self.recursive).limit(PAGE_CHANGES).before(zxid).before_index(index)
         };
-        let mut pages = match request(*before).continue_on_disk(Some(self.since), show_progress()).await {
-            Err(error) if error.reason() == Reason::Unimplemented => None,
-            pages => Some(pages?),
-        };
+        let mut pages = None;
+        if self.extent != Extent::Memory {
+            let request = request(*before).may_skip_ephemeral(self.extent == Extent::WithoutEphemeral);
+            match request.continue_on_disk(Some(self.since), show_progress()).await {
+                Err(error) if error.reason() == Reason::Unimplemented => {}
+                stream => pages = Some(stream?),
+            }
+        }
         loop {
             let mut page = match &mut pages {
                 Some(pages) => {
@@ -134,7 +150,7 @@ impl Changes<'_> {
         }
     }
 
-    /// A server up to 0.1.6 lists all that it has in memory. Returns the first change that is too old.
+    /// Without a stream, a server lists all that it has in memory. Returns the first change that is too old.
     fn cut_at_since(self, page: &mut History) -> Option<Reach> {
         let reach_at = |at: usize| Reach { zxid: page.changes[at].zxid, time_ms: page.times_ms.get(at).copied() };
         let (at, reach) =

@@ -2108,6 +2108,9 @@ type StreamChangesRequest struct {
 	Since isStreamChangesRequest_Since `protobuf_oneof:"since"`
 	// Where the history in memory ends, or lacks the previous data, go on with the log on disk. That takes seconds.
 	FromDisk bool `protobuf:"varint,8,opt,name=from_disk,json=fromDisk,proto3" json:"from_disk,omitempty"`
+	// Lets the server leave out txns that have changed only ephemeral znodes. It does so on disk, where millions of
+	// heartbeats would take minutes to stream.
+	MaySkipEphemeral bool `protobuf:"varint,9,opt,name=may_skip_ephemeral,json=maySkipEphemeral,proto3" json:"may_skip_ephemeral,omitempty"`
 	// Default: none.
 	Options       *RequestOptions `protobuf:"bytes,15,opt,name=options,proto3,oneof" json:"options,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2207,6 +2210,13 @@ func (x *StreamChangesRequest) GetSinceTimeMs() int64 {
 func (x *StreamChangesRequest) GetFromDisk() bool {
 	if x != nil {
 		return x.FromDisk
+	}
+	return false
+}
+
+func (x *StreamChangesRequest) GetMaySkipEphemeral() bool {
+	if x != nil {
+		return x.MaySkipEphemeral
 	}
 	return false
 }
@@ -4692,7 +4702,7 @@ const file_quorate_v1_znode_proto_rawDesc = "" +
 	"\x14may_continue_on_disk\x18\v \x01(\bR\x11mayContinueOnDisk\x12'\n" +
 	"\x0freaches_outside\x18\f \x03(\bR\x0ereachesOutsideB\x13\n" +
 	"\x11_next_before_zxidB\x10\n" +
-	"\x0e_since_time_ms\"\xeb\x02\n" +
+	"\x0e_since_time_ms\"\x99\x03\n" +
 	"\x14StreamChangesRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12$\n" +
 	"\vbefore_zxid\x18\x02 \x01(\x04H\x01R\n" +
@@ -4703,7 +4713,8 @@ const file_quorate_v1_znode_proto_rawDesc = "" +
 	"\n" +
 	"since_zxid\x18\x06 \x01(\x04H\x00R\tsinceZxid\x12$\n" +
 	"\rsince_time_ms\x18\a \x01(\x03H\x00R\vsinceTimeMs\x12\x1b\n" +
-	"\tfrom_disk\x18\b \x01(\bR\bfromDisk\x129\n" +
+	"\tfrom_disk\x18\b \x01(\bR\bfromDisk\x12,\n" +
+	"\x12may_skip_ephemeral\x18\t \x01(\bR\x10maySkipEphemeral\x129\n" +
 	"\aoptions\x18\x0f \x01(\v2\x1a.quorate.v1.RequestOptionsH\x02R\aoptions\x88\x01\x01B\a\n" +
 	"\x05sinceB\x0e\n" +
 	"\f_before_zxidB\n" +

@@ -6,7 +6,7 @@ use clap::Args;
 use quorate_client::{Author, Client, Event, EventKind, History as Page, PointInTime};
 use quorate_json::{ChangeDocument, Timestamp};
 
-use crate::disk_history::{Changes, Reach};
+use crate::disk_history::{Changes, Extent, Reach};
 use crate::document::{data_text, hex};
 use crate::exit::Failure;
 use crate::past::{check_zxid, parse_point};
@@ -100,7 +100,7 @@ impl History {
         printer: &mut Printer,
     ) -> Result<(), Failure> {
         check_zxid(since)?;
-        let changes = Changes { top: &self.path, recursive: self.recursive, through: None, since };
+        let changes = Changes { top: &self.path, recursive: self.recursive, through: None, since, extent: Extent::All };
         // The next page may take a while, so each is flushed.
         let print = |page: &Page| match (self.print_page(page, listing, printer), printer.flush()) {
             (Ok(true), Ok(())) => ControlFlow::Continue(()),

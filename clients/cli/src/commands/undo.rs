@@ -121,15 +121,15 @@ impl Undo {
             return Err(Failure::Usage(format!("{reason}: use {fixed}")));
         }
         let point = first_only.map(|zxid| PointInTime::Zxid(zxid - 1)).or(self.past.point());
-        let present = Present::read(client, top).await?;
+        let mut present = Present::read(client, top).await?;
         let (earlier, last) = match point {
             Some(point) if selection.chooses_txns() => {
                 (Earlier::read_chosen(point, client, top, &present, &selection).await?, None)
             }
-            Some(point) => (Earlier::read(State::Past(point), client, top, &present, &selection).await?, None),
+            Some(point) => (Earlier::read(State::Past(point), client, top, &mut present, &selection).await?, None),
             None => {
                 let last = LastChange::find(client, top, &present, &selection).await?;
-                (self.before_last(&last, client, &present, &selection).await?, Some(last))
+                (self.before_last(&last, client, &mut present, &selection).await?, Some(last))
             }
         };
         let source = Source { earlier, last, selection, is_offline: false };
@@ -140,7 +140,7 @@ impl Undo {
         &self,
         last: &LastChange,
         client: &Client,
-        present: &Present,
+        present: &mut Present,
         selection: &Selection,
     ) -> Result<Earlier, Failure> {
         let read = async {
@@ -166,13 +166,13 @@ impl Undo {
         printer: &mut Printer,
     ) -> Result<(), Failure> {
         let selection = self.selection.below(&self.path)?;
-        let present = Present::read(client, &self.path).await?;
+        let mut present = Present::read(client, &self.path).await?;
         // Only the zxids of one ensemble show which znodes were created after that state.
         if state.cluster_id != State::Present.cluster_id(client) {
             let advice = "to copy its znodes anyway, use `quorate export` with the same options, and `quorate apply`";
             return Err(Failure::Other(format!("that state is from another ensemble than the servers: {advice}")));
         }
-        let earlier = Earlier::read(State::Offline(state), client, &self.path, &present, &selection).await?;
+        let earlier = Earlier::read(State::Offline(state), client, &self.path, &mut present, &selection).await?;
         let source = Source { earlier, last: None, selection, is_offline: true };
         self.go_back_to(&source, &present, client, printer, async |what| ask_to_confirm(what)).await
     }

@@ -26,44 +26,55 @@ impl Client {
     /// ```
     pub fn history(&self, path: impl Into<String>) -> Rpc<ListChanges> {
         let path = self.root.to_server(path.into());
-        Rpc::new(self, ListChanges(v1::ListChangesRequest { path, ..Default::default() }))
+        let request = v1::ListChangesRequest { path, ..Default::default() };
+        Rpc::new(self, ListChanges { request, may_skip_ephemeral: false })
     }
 }
 
 /// See [`Client::history`].
 #[derive(Clone, Debug)]
-pub struct ListChanges(v1::ListChangesRequest);
+pub struct ListChanges {
+    request: v1::ListChangesRequest,
+    may_skip_ephemeral: bool,
+}
 
 impl Rpc<ListChanges> {
     /// Lists the changes before this txn: [`History::next_before`] of the previous page.
     pub fn before(mut self, zxid: u64) -> Rpc<ListChanges> {
-        self.operation.0.before_zxid = Some(zxid);
+        self.operation.request.before_zxid = Some(zxid);
         self
     }
 
     /// Also lists the changes of the txn of [`Self::before`] that have a lower index: [`History::next_before_index`].
     pub fn before_index(mut self, index: u32) -> Rpc<ListChanges> {
-        self.operation.0.before_index = index;
+        self.operation.request.before_index = index;
         self
     }
 
     /// Sets whether the changes of all descendants are listed too. A page can then end within a txn, so the next one
     /// needs [`Self::before_index`]. With a server up to 0.1.4, this fails with [`crate::Reason::Unimplemented`].
     pub fn recursive(mut self, recursive: bool) -> Rpc<ListChanges> {
-        self.operation.0.recursive = recursive;
+        self.operation.request.recursive = recursive;
         self
     }
 
     /// Sets the number of changes at which the page ends: at most 1,000. Default: 100. A page of a single znode has
     /// whole txns.
     pub fn limit(mut self, limit: u32) -> Rpc<ListChanges> {
-        self.operation.0.limit = limit;
+        self.operation.request.limit = limit;
+        self
+    }
+
+    /// Lets [`Self::continue_on_disk`] leave out txns that have changed only ephemeral znodes. That saves much time
+    /// where services write heartbeats.
+    pub fn may_skip_ephemeral(mut self, may_skip: bool) -> Rpc<ListChanges> {
+        self.operation.may_skip_ephemeral = may_skip;
         self
     }
 
     /// Sets all options.
     pub fn options(mut self, options: CallOptions) -> Rpc<ListChanges> {
-        self.operation.0.options = self.client.wire_options(&options);
+        self.operation.request.options = self.client.wire_options(&options);
         self.timeout = options.timeout;
         self
     }
@@ -88,7 +99,8 @@ impl Rpc<ListChanges> {
         since: Option<PointInTime>,
         on_progress: impl Fn(LogProgress) + Send + Sync + 'static,
     ) -> Result<HistoryPages, Error> {
-        let v1::ListChangesRequest { path, before_zxid, limit, recursive, before_index, options } = self.operation.0;
+        let v1::ListChangesRequest { path, before_zxid, limit, recursive, before_index, options } =
+            self.operation.request;
         let since = since.map(|point| match point {
             PointInTime::Zxid(zxid) => Since::SinceZxid(zxid),
             PointInTime::TimeMs(time_ms) => Since::SinceTimeMs(time_ms),
@@ -101,6 +113,7 @@ impl Rpc<ListChanges> {
             before_index,
             since,
             from_disk: true,
+            may_skip_ephemeral: self.operation.may_skip_ephemeral,
             options,
         };
         let with_options = |options| v1::StreamChangesRequest { options, ..request.clone() };
@@ -143,9 +156,9 @@ impl RpcOperation for ListChanges {
     const WRITES: bool = false;
 
     async fn call(mut self, client: &Client, transport: AuthorizedTransport, timeout: Duration) -> Reply<History> {
-        raise_min_zxid(&mut self.0.options, client.core.observed.min_zxid());
-        let recursive = self.0.recursive;
-        let response = transport.unary(timeout, self.0).await?;
+        raise_min_zxid(&mut self.request.options, client.core.observed.min_zxid());
+        let recursive = self.request.recursive;
+        let response = transport.unary(timeout, self.request).await?;
         if recursive && !response.recursive {
             return Err(Status::unimplemented("this server cannot list the changes of a subtree: update the servers"));
         }

@@ -1,7 +1,9 @@
 // Keeps an undo from giving anybody access that they have lost, by the rules of `quorate undo`. A deleted znode has
 // missed the changes of its own ACL before its deletion, and those of its parent's ACL. A znode or a parent that was
-// created again counts only if it shares an owner with the earlier one, or is in a protected subtree.
+// created again counts only if it shares an owner with the earlier one, or is in a protected subtree. Nobody gains
+// access in this way, unless the znode had its parent's ACL in a protected subtree, or was open to all.
 
+import { account } from "../../account/account.js";
 import { ignore } from "../../api/request.js";
 import { getTree } from "../../api/znodes.js";
 import { areSame, beyond, grantsOf, isPrivate, OPEN, protects } from "../../data/acls.js";
@@ -52,18 +54,20 @@ export async function withoutLostAccess(top, earlier, present, changes) {
     let acl = withOwnChanges(then, ends.find(({ isSuccessor }) => !isSuccessor)?.acl ?? then);
     if (present.has(path)) return { ...znode, acl };
     for (const end of ends.filter(({ isSuccessor }) => isSuccessor)) {
-      if (isOfOwners(end, acl)) acl = withoutNewcomers(withOwnChanges(acl, end.acl), acl) ?? acl;
+      const rest = withoutNewcomers(withOwnChanges(acl, end.acl), acl);
+      if (isOfOwners(end, acl) && !grantsNothing(rest)) acl = rest;
     }
     const parent = byPath.get(parentOf(path));
     const isProtected = ["/", ...lineageOf(parentOf(path))].some((above) => protects(after.get(above)));
+    const parentNow = after.get(parentOf(path));
+    const own = acl;
     if (parent?.acl && isAfter(present.get(parent.path)?.czxid, stat)) {
       const [left, former] = afterDeletedParents(acl, parent.acl, endsOf(parent));
-      const rest = underNewParent(left, former, after.get(parent.path), isProtected);
-      if (!rest) throw nobodyLeft(path);
-      acl = rest;
+      acl = underNewParent(left, former, parentNow, isProtected);
     } else {
-      acl = withParentsChanges(acl, parent?.acl, after.get(parentOf(path)), isProtected);
+      acl = withParentsChanges(acl, parent?.acl, parentNow, isProtected);
     }
+    if (hasLostOwners(own, acl) && !areSame(acl, grantsOf(parentNow ?? []))) throw noOwnerLeft(path);
     after.set(path, acl);
     if (!areSame(acl, then)) narrowed.push(path);
     return { ...znode, acl };
@@ -83,7 +87,8 @@ function afterDeletedParents(acl, former, ends) {
     const rest = end.isSuccessor
       ? underNewParent(acl, former, end.acl, false)
       : withParentsChanges(acl, former, end.acl, protects(end.acl));
-    if (rest && (!areSame(rest, acl) || hasClosed(former, end.acl))) [acl, former] = [rest, end.acl];
+    if (end.isSuccessor && grantsNothing(rest)) continue;
+    if (!areSame(rest, acl) || hasClosed(former, end.acl)) [acl, former] = [rest, end.acl];
   }
   return [acl, former];
 }
@@ -97,22 +102,35 @@ const isEverybodys = (acl) => acl.some(({ scheme, perms }) => scheme === "world"
 /** Whether a txn is later than a znode's creation. @param {string | undefined} zxid @param {Api.Stat} stat */
 const isAfter = (zxid, stat) => BigInt(zxid ?? 0) > BigInt(stat.czxid);
 
-const nobodyLeft = (/** @type {string} */ path) =>
+const hasAdministrator = (/** @type {Entries} */ acl) => acl.some(({ perms }) => perms.includes("a"));
+
+const grantsNothing = (/** @type {Entries} */ acl) => grantsOf(acl).length === 0;
+
+/** @param {Entries} acl @param {Entries} rest What is left of it. */
+function hasLostOwners(acl, rest) {
+  const hadOwners = hasAdministrator(acl.filter(({ scheme }) => scheme !== "world"));
+  return !areSame(rest, acl) && (grantsNothing(rest) || (hadOwners && !hasAdministrator(rest)));
+}
+
+const noOwnerLeft = (/** @type {string} */ path) =>
   new Error(
-    `${parentOf(path)} was created again without access for any of the users of ${path}: give one of them access`,
+    `All owners of ${path} have lost their access to ${parentOf(path)} since. ` +
+      "To give the znode back to them anyway, use quorate undo --keep-owners.",
   );
 
 /** Reads the ACLs with which znodes were deleted. @param {string} top @param {Api.PastChange[]} deletions */
 async function aclsBefore(top, deletions) {
   /** @type {Map<Api.PastChange, Entries | undefined>} */
   const acls = new Map();
-  for (const deletion of deletions.filter(({ path = "/" }) => !isWithin(path, top))) {
+  const readAlone = async (/** @type {Api.PastChange} */ deletion) => {
     const query = { with: "acl", depth: 0, at: String(BigInt(deletion.zxid) - 1n), from_disk: true };
     const tree = await getTree(deletion.path ?? "/", query).catch(ignore("NO_AUTH", "NO_NODE"));
     acls.set(deletion, tree?.znodes[0]?.acl);
-  }
+  };
+  for (const deletion of deletions.filter(({ path = "/" }) => !isWithin(path, top))) await readAlone(deletion);
   let wanted = deletions.filter((deletion) => !acls.has(deletion));
-  // One state mostly has all of them.
+  // One state mostly has all of them. After each state that has only one, twice as many as before are read alone.
+  let alone = 0;
   while (wanted.length > 0) {
     const first = wanted.map(({ zxid }) => BigInt(zxid)).reduce((one, other) => (one < other ? one : other));
     const { znodes } = await readSubtrees([top], "acl", { at: String(first - 1n), from_disk: true });
@@ -122,7 +140,10 @@ async function aclsBefore(top, deletions) {
       const isSame = then?.stat.czxid === deletion.stat.czxid && then.stat.aversion === deletion.stat.aversion;
       if (isSame || BigInt(deletion.zxid) === first) acls.set(deletion, then?.acl);
     }
-    wanted = wanted.filter((deletion) => !acls.has(deletion));
+    const rest = wanted.filter((deletion) => !acls.has(deletion));
+    alone = wanted.length - rest.length > 1 ? 0 : 2 * alone + 1;
+    for (const deletion of rest.slice(0, alone)) await readAlone(deletion);
+    wanted = rest.slice(alone);
   }
   return acls;
 }
@@ -137,7 +158,7 @@ function isOfOwners({ acl, stat }, earlier) {
 }
 
 /**
- * As `withParentsChanges`, for a parent that was created again. Returns `null` if nobody keeps access.
+ * As `withParentsChanges`, for a parent that was created again.
  * @param {Entries} acl @param {Entries} before @param {Entries | undefined} after @param {boolean} isProtected
  */
 function underNewParent(acl, before, after, isProtected) {
@@ -178,24 +199,34 @@ function withParentsChanges(acl, before, after, isProtected) {
   if (!before || !after) return acl;
   const closes = hasClosed(before, after) && !isPrivate(acl);
   const isClosed = isProtected || closes;
-  const lost = beyond(before, after).filter(({ scheme }) => isClosed || scheme !== "world");
+  const lost = beyond(before, withCallersIdentities(after)).filter(({ scheme }) => isClosed || scheme !== "world");
   // Whoever may no longer read the znode must not be able to take it over.
   if (closes) lost.push(...beyond(OPEN, after));
   const rest = without(acl, lost);
   const hasFollowedParent = isClosed && areSame(acl, grantsOf(before));
-  const hasAdministrator = rest.some(({ perms }) => perms.includes("a"));
-  const isOwnerless = (isEverybodys(acl) && !hasAdministrator) || grantsOf(rest).length === 0;
-  return !areSame(rest, acl) && (hasFollowedParent || isOwnerless) ? grantsOf(after) : rest;
+  const wasEverybodys = (isEverybodys(acl) && !hasAdministrator(rest)) || (!isPrivate(acl) && grantsNothing(rest));
+  return !areSame(rest, acl) && (hasFollowedParent || wasEverybodys) ? grantsOf(after) : rest;
+}
+
+/**
+ * Grants each identity of the caller what any of them has. If an ACL now names her role instead of her name, she has
+ * lost nothing. The roles of other users are unknown.
+ * @param {Entries} acl @returns {Entries}
+ */
+function withCallersIdentities(acl) {
+  const own = account.caller?.identities ?? [];
+  const callers = acl.filter(({ scheme, id }) => own.some((one) => one.scheme === scheme && one.id === id));
+  const perms = callers.map((entry) => entry.perms).join("");
+  const personal = own.filter(({ scheme }) => ["jwt", "x509", "sasl"].includes(scheme));
+  return [...acl, ...personal.map(({ scheme, id }) => ({ scheme, id, perms }))];
 }
 
 /**
  * Anyone may have created a znode again, so the ACL that follows from it must grant nothing beyond the earlier one.
- * Returns `null` if nothing is left.
  * @param {Entries} acl @param {Entries} earlier
  */
 function withoutNewcomers(acl, earlier) {
-  const rest = without(acl, beyond(acl, earlier));
-  return grantsOf(rest).length === 0 ? null : rest;
+  return without(acl, beyond(acl, earlier));
 }
 
 /** @param {Entries} acl @param {Entries} lost */

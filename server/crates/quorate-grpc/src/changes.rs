@@ -27,6 +27,7 @@ pub(super) struct ChangeStream {
     /// Where the next page begins.
     query: HistoryQuery,
     since: Option<PointInTime>,
+    skips_ephemeral: bool,
     /// Only if the request allows it.
     disk: Option<DiskReading>,
     /// The last page if the log has nothing to add.
@@ -41,8 +42,10 @@ pub(super) fn begin(
     request: v1::StreamChangesRequest,
     outgoing: &mut Outgoing,
 ) -> Result<ChangeStream, Refusal> {
-    let v1::StreamChangesRequest { path, before_zxid, limit, recursive, before_index, since, from_disk, options } =
-        request;
+    let skips_ephemeral = request.may_skip_ephemeral;
+    let v1::StreamChangesRequest {
+        path, before_zxid, limit, recursive, before_index, since, from_disk, options, ..
+    } = request;
     let first_page = v1::ListChangesRequest { path, before_zxid, limit, recursive, before_index, options };
     let request = call.build_request(convert::list_changes(first_page)?)?;
     let Op::Local(LocalOp::History(query)) = request.op.clone() else { unreachable!("the request lists changes") };
@@ -52,7 +55,7 @@ pub(super) fn begin(
     });
     let disk = from_disk.then(|| DiskReading::new(handles, &request.caller));
     outgoing.push((Tag(0), request.clone()));
-    Ok(ChangeStream { request, query, since, disk, end: None, unsent: None })
+    Ok(ChangeStream { request, query, since, skips_ephemeral, disk, end: None, unsent: None })
 }
 
 impl ChangeStream {
@@ -72,7 +75,11 @@ impl ChangeStream {
             }
             (None, Some(disk)) if goes_on => {
                 self.query.before = rest;
-                disk.ask(Question::Changes { query: self.query.clone(), since: self.since }, present);
+                let query = self.query.clone();
+                disk.ask(
+                    Question::Changes { query, since: self.since, skips_ephemeral: self.skips_ephemeral },
+                    present,
+                );
                 self.end = Some(HistoryPage { changes: Vec::new(), is_cut_short: false, ..page });
                 page.next_before = Some(rest);
             }

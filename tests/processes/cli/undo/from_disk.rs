@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, stream};
-use quorate_client::{Client, PointInTime, Reason};
-use quorate_tests::harness::{Ensemble, EnsembleOptions, Server, wait};
+use quorate_client::{Client, CreateMode, PointInTime, Reason};
+use quorate_tests::harness::{Ensemble, EnsembleOptions, Server, WAIT_MAX, wait};
 
 use super::{AuthFiles, Cli, Shop, Terminal, check, content, parse_zxid, read};
 
@@ -164,6 +164,36 @@ async fn backup_serves_an_undo_that_no_log_reaches_and_warns_of_lost_access() {
         write_megabytes(it, 4).await;
     }
     check(it.run("undo /app --backup saved --yes"), 0, "access that was taken away since may come back");
+}
+
+#[tokio::test]
+async fn heartbeats_in_the_subtree_cost_an_undo_no_reading() {
+    let Shop { ann, operator, .. } = &Shop::start_with(&format!("{SMALL} --log-retention 3d"));
+    ann.all_ok(&["put /app/key good", "put /app/gone good"]);
+    operator.all_ok(&["put /own good", "backup saved", "put /own bad"]);
+    let start = ann.last_zxid();
+    ann.ok("delete /app/gone");
+    let client = client_of(ann);
+    let session = client.open_session(WAIT_MAX).await.unwrap();
+    session.create("/app/heartbeat", "").mode(CreateMode::Ephemeral).await.unwrap();
+    for _ in 0..200 {
+        client.set("/app/heartbeat", vec![7; 20_000]).await.unwrap();
+    }
+
+    let since = Some(PointInTime::Zxid(parse_zxid(&start.as_str().into())));
+    let history = client.history("/app").recursive(true).may_skip_ephemeral(true);
+    let mut pages = history.continue_on_disk(since, |_| ()).await.unwrap();
+    let mut paths = Vec::new();
+    while let Some(page) = pages.next().await.unwrap() {
+        paths.extend(page.changes.into_iter().map(|change| change.path));
+    }
+    assert!(paths.len() < 100, "the memory has at most 50 heartbeats, but there are {} changes", paths.len());
+    assert_eq!(paths.last().unwrap(), "/app/gone");
+    check(ann.run(&format!("undo /app --at {start} --yes")), 0, "1 created");
+
+    // No znode comes back here, so the log could add nothing but a longer preview.
+    let undone = operator.run("undo /own --backup saved --yes");
+    assert!(undone.stderr.contains("1 updated") && !undone.stderr.contains("reading the server's log"), "{undone:?}");
 }
 
 #[tokio::test]

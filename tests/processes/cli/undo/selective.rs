@@ -329,9 +329,60 @@ fn znode_does_not_come_back_for_users_who_have_all_lost_access() {
     let deletion = ann.last_zxid();
     operator.ok("protect /team jwt:local/eve:cdrwa");
     let undo = format!("undo /team --before {deletion} --yes");
-    check(operator.run(&undo), 1, "without access for any of the users of /team/key");
-    operator.all_ok(&["access add /team jwt:local/bob:r", &undo]);
-    assert!(!operator.ok("getAcl /team/key").contains("cdrwa"));
+    check(operator.run(&undo), 1, "all owners of /team/key have lost their access");
+    operator.ok(&format!("{undo} --keep-owners"));
+    assert_eq!(operator.ok("getAcl /team/key").trim(), "jwt:local/bob:cdrwa");
+}
+
+#[test]
+fn znode_whose_owners_were_replaced_goes_to_nobody_else_and_keeps_an_owner() {
+    let Shop { server, files, .. } = &Shop::start();
+    let ann = &Terminal::with_token(server, files, "ann --tenant shop --role team");
+    let admin = &Terminal::with_token(server, files, "tom --tenant shop --scope znode:read,znode:write,tenant:admin");
+    let own = "jwt:local/ann:cdrwa";
+    let served = "jwt:local/ann:cdrwa,jwt:local/web:r";
+    let shared = "jwt:local/ann:cdrwa,jwt:local/web:r,jwt:local/bob:r";
+    // The ACL of the znode, that of its parent after the deletion, and the one that the znode comes back with.
+    let cases = [
+        (own, "role:local/team:cdrwa", own),
+        (own, "role:local/team:cdrwa,jwt:local/web:r,world:anyone:r", own),
+        (shared, "role:local/team:cdrwa,jwt:local/web:r", served),
+    ];
+    for (number, (acl, later, expected)) in cases.into_iter().enumerate() {
+        let key = format!("/{number}/key");
+        ann.all_ok(&[&format!("create /{number} x {shared}"), &format!("create {key} secret {acl}")]);
+        ann.ok(&format!("delete {key}"));
+        let undo = format!("undo {key} --before {} --yes", ann.last_zxid());
+        ann.ok(&format!("setAcl /{number} {later}"));
+        // Only ann's own token shows that she has the role.
+        check(admin.run(&undo), 1, "add --keep-owners");
+        for (user, option) in [(ann, ""), (admin, "--keep-owners")] {
+            user.ok(&format!("{undo} {option}"));
+            assert_eq!(Vec::from_iter(ann.ok(&format!("getAcl {key}")).lines()).join(","), expected, "{later}");
+            ann.ok(&format!("delete {key}"));
+        }
+    }
+}
+
+#[tokio::test]
+async fn each_znode_gets_the_acl_that_was_set_just_before_its_deletion() {
+    let Shop { server, ann, .. } = &Shop::start();
+    let client = Client::builder().addresses([server.address("grpc")]).token(&ann.token).build();
+    let own: Acl = "jwt:local/ann:cdrwa".parse().unwrap();
+    let paths = Vec::from_iter((0..40).map(|number| format!("/app/{number}")));
+    ann.ok("create /app");
+    for path in &paths {
+        client.create(path, "secret").await.unwrap();
+    }
+    let start = ann.last_zxid();
+    for path in &paths {
+        client.set_acl(path, own.clone()).await.unwrap();
+        client.delete(path).await.unwrap();
+    }
+    check(ann.run(&format!("undo /app --at {start} --yes")), 0, "40 created");
+    for path in &paths {
+        assert_eq!(client.acl(path).await.unwrap().acl, own, "{path}");
+    }
 }
 
 #[test]

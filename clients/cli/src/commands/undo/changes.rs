@@ -9,7 +9,7 @@ use quorate_client::{Author, Client, Error, EventKind, History, PointInTime, Rea
 use super::selection::Selection;
 use super::transactions::Transactions;
 use crate::commands::apply::present::Present;
-use crate::disk_history::{self, Reach};
+use crate::disk_history::{self, Extent, Reach};
 use crate::document::hex;
 use crate::exit::Failure;
 use crate::text::escape_line;
@@ -75,6 +75,7 @@ impl Changes {
         client: &Client,
         top: &str,
         since: PointInTime,
+        extent: Extent,
         present: &Present,
         selection: &Selection,
     ) -> Result<Changes, Error> {
@@ -85,7 +86,7 @@ impl Changes {
             }
             ControlFlow::<Infallible>::Continue(())
         };
-        let wanted = disk_history::Changes { top, recursive: true, through: Some(present.zxid), since };
+        let wanted = disk_history::Changes { top, recursive: true, through: Some(present.zxid), since, extent };
         let ControlFlow::Continue(reach) = wanted.visit(client, add_page).await?;
         changes.is_complete = reach.covers(since);
         changes.cut_at = if changes.is_complete { None } else { Some(reach) };
@@ -105,6 +106,20 @@ impl Changes {
             changes.is_complete &= reach.covers(since);
         }
         Ok(changes)
+    }
+
+    /// Adds the changes that have come before these. All txns of both have to be chosen.
+    pub(super) fn append(&mut self, older: Changes) {
+        self.transactions.append(older.transactions);
+        for (path, at_path) in older.paths {
+            self.paths.entry(path).or_default().append(at_path);
+        }
+        for (path, at_path) in older.above {
+            self.above.entry(path).or_default().append(at_path);
+        }
+        self.exclusions.extend(older.exclusions);
+        self.cut_at = self.cut_at.or(older.cut_at);
+        self.is_complete &= older.is_complete;
     }
 
     /// The changes at a path in the subtree or above it.
@@ -176,6 +191,13 @@ impl PathChanges {
     /// For a missing parent: the txn that is not chosen, but would be taken back if the parent came back.
     pub(super) fn conflict_as_parent(&self) -> Option<&OtherTxn> {
         self.chosen_deletion.map_or(&self.other, |_| &self.after_deletion).as_ref()
+    }
+
+    fn append(&mut self, older: PathChanges) {
+        self.last_zxid = self.last_zxid.max(older.last_zxid);
+        self.first = older.first.or(self.first);
+        self.chosen_deletion = older.chosen_deletion.or(self.chosen_deletion);
+        self.deletions.extend(older.deletions);
     }
 
     /// Takes the changes newest first. Returns whether this one is chosen.

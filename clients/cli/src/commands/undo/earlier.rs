@@ -1,26 +1,33 @@
 //! `Earlier`: a subtree as it was, and which of its znodes an undo puts back.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::mem::replace;
+use std::time::{Duration, Instant};
 
 use futures_util::TryStreamExt as _;
 use quorate_client::{Acl, Client, CreateMode, Error, EventKind, PointInTime, Reason, TreeNode};
 
 use super::changes::{Changes, PathChanges};
+use super::conflicts;
 use super::last_acls::LastAcls;
+use super::lost_access::LostAccess;
 use super::past_znodes::{Parent, PastZnodes};
 use super::selection::Selection;
-use super::{conflicts, lost_access};
 use crate::acl_rewrite::print_list;
 use crate::commands::apply::present::{Kept, Present};
 use crate::commands::export_acls::OpenAcls;
 use crate::commands::export_document::ImportedZnode;
 use crate::commands::import::counters::{self, LOCK_DIRECTORY};
+use crate::disk_history::Extent;
 use crate::exit::Failure;
 use crate::exposure::{lineage_of, lineages_of, parent_of};
 use crate::hidden_znodes::HiddenZnodes;
 use crate::report::print_message;
 use crate::state::State;
 use crate::text::{count_of, escape_line};
+
+/// The plan fails if one of its znodes has changed since the present was read. So an older present is read again.
+const PRESENT_AGE_MAX: Duration = Duration::from_millis(100);
 
 #[derive(Default)]
 pub(super) struct Earlier {
@@ -42,34 +49,52 @@ pub(super) struct Earlier {
     /// Whether only the paths that the chosen txns have changed go back. `znodes` then has only those and their missing
     /// ancestors, each as it was before its first such change.
     pub(super) is_partial: bool,
+    /// See [`Selection::keep_owners`].
+    keeps_owners: bool,
 }
 
 impl Earlier {
-    /// Reads a whole state.
+    /// Reads a whole state. If that takes long, and the user has named the state, brings the `present` up to date.
     pub(super) async fn read(
         state: State<'_>,
         client: &Client,
         top: &str,
-        present: &Present,
+        present: &mut Present,
         selection: &Selection,
     ) -> Result<Earlier, Failure> {
-        let (zxid, subtree) = match state.subtree(client, top).await {
+        let began = Instant::now();
+        let (zxid, subtree): (u64, Vec<TreeNode>) = match state.subtree(client, top).await {
             Ok(subtree) => (subtree.zxid, subtree.znodes.try_collect().await?),
             Err(error) if error.reason() == Reason::NoNode && present.has_root(top) => {
                 (zxid_without_top(state, top, present), Vec::new())
             }
             Err(error) => return Err(error.into()),
         };
-        let changes = match Changes::read(client, top, PointInTime::Zxid(zxid), present, selection).await {
-            // A backup has to work whatever has become of the servers' logs.
-            Err(_) if matches!(state, State::Offline(_)) => Changes::default(),
-            changes => changes?,
+        let is_offline = matches!(state, State::Offline(_));
+        // Only a znode that comes back has missed changes of access. A longer preview is not worth the servers' logs.
+        let is_intact = subtree
+            .iter()
+            .all(|znode| !is_persistent(znode) || still_exists(znode, present) || present.is_reserved(&znode.path));
+        let extent = if is_offline && is_intact { Extent::Memory } else { selection.extent(present) };
+        let changes_since = async |zxid, present: &Present| {
+            match Changes::read(client, top, PointInTime::Zxid(zxid), extent, present, selection).await {
+                // A backup has to work whatever has become of the servers' logs.
+                Err(_) if is_offline => Ok(Changes::default()),
+                changes => changes,
+            }
         };
+        let mut changes = changes_since(zxid, present).await?;
+        if began.elapsed() > PRESENT_AGE_MAX && !matches!(state, State::Recent(_)) {
+            let outdated = replace(present, Present::read(client, top).await?);
+            let older = replace(&mut changes, changes_since(outdated.zxid.max(zxid), present).await?);
+            changes.append(older);
+        }
         check_exclusions(selection, &changes, &subtree, present)?;
         let hidden = describe_hidden(&subtree, present);
         let subtree = subtree.into_iter().filter(|znode| !selection.excludes(&znode.path)).collect();
         let (wanted, transient) = select(subtree, present);
-        let earlier = Earlier { zxid, transient, hidden, changes, ..Earlier::default() };
+        let earlier =
+            Earlier { zxid, transient, hidden, changes, keeps_owners: selection.keep_owners, ..Earlier::default() };
         let past = PastZnodes::of(zxid, &wanted);
         earlier.with_znodes(wanted, past, state, client, top, present).await
     }
@@ -82,7 +107,7 @@ impl Earlier {
         present: &Present,
         selection: &Selection,
     ) -> Result<Earlier, Failure> {
-        let changes = Changes::read(client, top, since, present, selection).await?;
+        let changes = Changes::read(client, top, since, selection.extent(present), present, selection).await?;
         check_exclusions(selection, &changes, &[], present)?;
         let zxid = changes.first_chosen(top, selection)? - 1;
         let firsts = changes.paths.iter().filter_map(|(path, at_path)| Some((path.as_str(), at_path.first?)));
@@ -100,7 +125,14 @@ impl Earlier {
         let is_wanted = |znode: &&TreeNode| existing.contains_key(&*znode.path) || !present.has_root(&znode.path);
         let mut wanted: Vec<TreeNode> = found.values().filter(is_wanted).cloned().collect();
         wanted.sort_by(|a, b| a.path.split('/').cmp(b.path.split('/')));
-        let earlier = Earlier { zxid, hidden, changes, is_partial: true, ..Earlier::default() };
+        let earlier = Earlier {
+            zxid,
+            hidden,
+            changes,
+            is_partial: true,
+            keeps_owners: selection.keep_owners,
+            ..Earlier::default()
+        };
         earlier.with_znodes(wanted, past, State::Past(PointInTime::Zxid(zxid)), client, top, present).await
     }
 
@@ -124,7 +156,12 @@ impl Earlier {
             last_acls => last_acls?,
         };
         self.knows_lost_access = self.changes.is_complete && last_acls.is_complete;
-        self.narrowed = lost_access::take_away(&mut znodes, &past.parents, &last_acls, present)?;
+        let caller = match client.caller().await {
+            Err(error) if error.reason() == Reason::Unimplemented => Vec::new(),
+            caller => caller?.identities().to_vec(),
+        };
+        let lost_access = LostAccess { last: &last_acls, caller: &caller, keeps_owners: self.keeps_owners };
+        self.narrowed = lost_access.take_away(&mut znodes, &past.parents, present)?;
 
         let highest = znodes.first().map_or(top, |znode| &znode.path);
         // These znodes return to their own place, so in doubt it does no harm to spell out the open ACL.
@@ -245,9 +282,7 @@ fn describe_hidden(subtree: &[TreeNode], present: &Present) -> Option<String> {
 
 /// Returns the znodes to put back, and the tops of the deleted subtrees that do not come back.
 fn select(subtree: Vec<TreeNode>, present: &Present) -> (Vec<TreeNode>, BTreeSet<String>) {
-    let still_exists =
-        |znode: &TreeNode| present.znodes.get(&znode.path).is_some_and(|now| now.stat.czxid == znode.stat.czxid);
-    let needed = subtree.iter().filter(|znode| is_persistent(znode) || still_exists(znode));
+    let needed = subtree.iter().filter(|znode| is_persistent(znode) || still_exists(znode, present));
     let paths: HashSet<String> = lineages_of(needed.map(|znode| &*znode.path)).into_iter().map(str::to_owned).collect();
     let (wanted, others): (Vec<_>, Vec<_>) = subtree.into_iter().partition(|znode| paths.contains(&znode.path));
     let other_paths: HashSet<&str> = others.iter().map(|znode| znode.path.as_str()).collect();
@@ -255,6 +290,10 @@ fn select(subtree: Vec<TreeNode>, present: &Present) -> (Vec<TreeNode>, BTreeSet
     let is_missing = |path: &str| !present.znodes.contains_key(path) && !present.foreign.contains_key(path);
     let transient = other_paths.iter().filter(|path| is_top(path) && is_missing(path)).map(|path| (*path).to_owned());
     (wanted, transient.collect())
+}
+
+fn still_exists(znode: &TreeNode, present: &Present) -> bool {
+    present.znodes.get(&znode.path).is_some_and(|now| now.stat.czxid == znode.stat.czxid)
 }
 
 /// The directory of a lock is persistent while it has a value.

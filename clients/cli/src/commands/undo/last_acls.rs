@@ -54,7 +54,7 @@ impl LastAcls {
             for (path, deletions) in &mut wanted {
                 oldest.extend(deletions.pop_first().map(|(_, last)| (*path, last)));
             }
-            for znode in znodes_before(oldest.clone(), client, top).await? {
+            for znode in znodes_before(&oldest, client, top).await? {
                 if let (Some(last), Some(acl)) = (oldest.get(znode.path.as_str()), znode.acl) {
                     by_path.entry(znode.path).or_default().push((*last, acl));
                 }
@@ -70,18 +70,35 @@ impl LastAcls {
 }
 
 /// Leaves out the znodes that the caller may not read.
+///
+/// One state of the subtree mostly has them all. But if each ACL was changed just before its deletion, a state serves
+/// only one znode. After each such read, twice as many znodes as before are therefore read alone.
 async fn znodes_before(
-    mut deletions: BTreeMap<&str, PastChange>,
+    deletions: &BTreeMap<&str, PastChange>,
     client: &Client,
     top: &str,
 ) -> Result<Vec<TreeNode>, Error> {
+    let read_alone =
+        async |path, deletion: PastChange| State::Past(PointInTime::Zxid(deletion.zxid - 1)).znode(client, path).await;
+    let mut unread = deletions.clone();
     let mut znodes = Vec::new();
-    for (ancestor, deletion) in Vec::from_iter(deletions.extract_if(.., |path, _| path.len() < top.len())) {
-        znodes.extend(State::Past(PointInTime::Zxid(deletion.zxid - 1)).znode(client, ancestor).await?);
+    for (ancestor, deletion) in Vec::from_iter(unread.extract_if(.., |path, _| path.len() < top.len())) {
+        znodes.extend(read_alone(ancestor, deletion).await?);
+    }
+    let mut found = PastZnodes::default();
+    let mut alone = 0;
+    while !unread.is_empty() {
+        let unread_before = unread.len();
+        found.read_before_first(client, top, &mut unread).await?;
+        alone = if unread_before - unread.len() > 1 { 0 } else { 2 * alone + 1 };
+        for (path, deletion) in Vec::from_iter((0..alone).map_while(|_| unread.pop_first())) {
+            // The znode may have been found as an ancestor, with an earlier ACL.
+            found.znodes.remove(path);
+            found.znodes.extend(read_alone(path, deletion).await?.map(|znode| (znode.path.clone(), znode)));
+        }
     }
     let is_deleted_one =
         |znode: &TreeNode| deletions.get(&*znode.path).is_some_and(|it| it.stat.czxid == znode.stat.czxid);
-    let found = PastZnodes::before(client, top, deletions.clone()).await?;
     znodes.extend(found.znodes.into_values().filter(is_deleted_one));
     Ok(znodes)
 }

@@ -7,97 +7,165 @@
 //! Owners also take access away by creating a znode or its parent again with a stricter ACL. But anyone may have
 //! created a znode there, and a stranger must not lock the owners out. So such a znode counts only if it shares an
 //! owner with the earlier one, or is in a protected subtree.
+//!
+//! Nobody gains access in this way, unless the znode had its parent's ACL in a protected subtree, or was open to all. If
+//! a znode would lose all its owners, only the user knows whether they have left or have got other identities.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_client::{Acl, AclEntry, Perms, Stat, TreeNode};
+use quorate_client::{Acl, AclEntry, Identity, Perms, Stat, TreeNode};
 
 use super::last_acls::LastAcls;
 use super::past_znodes::Parent;
-use crate::acl_entries::{beyond, for_descendants, is_stricter, names};
+use crate::acl_entries::{beyond, for_descendants, is_personal, is_stricter, names};
 use crate::commands::apply::present::Present;
 use crate::exit::Failure;
 use crate::exposure::{grants_all, lineage_of, parent_of};
 use crate::text::escape_line;
 
-/// Narrows the ACLs of the earlier `znodes` that were deleted since. Returns the paths whose ACLs it has changed. The
-/// znodes are in an order with parents first, and `parents` has the parent of each as it was then.
-pub(super) fn take_away(
-    znodes: &mut [TreeNode],
-    parents: &BTreeMap<String, Parent>,
-    last: &LastAcls,
-    present: &Present,
-) -> Result<BTreeSet<String>, Failure> {
-    // The znodes that come back: with only their own changes, and the ACLs that they end up with.
-    let mut coming: BTreeMap<String, (Parent, Acl)> = BTreeMap::new();
-    let mut narrowed = BTreeSet::new();
-    for znode in znodes {
-        let Some(then) = znode.acl.clone() else { continue };
-        let own = last.at(&znode.path).find(|(deletion, _)| deletion.stat.czxid == znode.stat.czxid);
-        let mut acl = own.map_or_else(|| then.clone(), |(_, own)| with_own_changes(&then, own));
-        if !present.znodes.contains_key(&znode.path) {
-            let as_parent = Parent { stat: znode.stat, acl: acl.clone() };
-            acl = after_successors(acl, znode, last);
-            let parent = parent_of(&znode.path).unwrap_or("/");
-            let acl_after = |path: &str| coming.get(path).map(|(_, acl)| acl).or_else(|| present.acl(path));
-            if let (Some(before), Some(after)) = (parents.get(&znode.path), acl_after(parent)) {
-                let coming_parent = coming.get(parent).map(|(parent, _)| parent);
-                if coming_parent.is_some_and(|it| it.is_older_than(before) && is_stricter(&it.acl, &before.acl)) {
-                    return Err(parent_is_older(znode, parent));
+pub(super) struct LostAccess<'a> {
+    pub(super) last: &'a LastAcls,
+    /// The identities of the user who runs the command.
+    pub(super) caller: &'a [Identity],
+    /// Whether a znode that would lose all its owners keeps them. Otherwise the undo is refused.
+    pub(super) keeps_owners: bool,
+}
+
+impl<'a> LostAccess<'a> {
+    /// Narrows the ACLs of the earlier `znodes` that were deleted since. Returns the paths whose ACLs it has changed.
+    /// The znodes are in an order with parents first, and `parents` has the parent of each as it was then.
+    pub(super) fn take_away(
+        &self,
+        znodes: &mut [TreeNode],
+        parents: &BTreeMap<String, Parent>,
+        present: &Present,
+    ) -> Result<BTreeSet<String>, Failure> {
+        // The znodes that come back: with only their own changes, and the ACLs that they end up with.
+        let mut coming: BTreeMap<String, (Parent, Acl)> = BTreeMap::new();
+        let mut narrowed = BTreeSet::new();
+        for znode in znodes {
+            let Some(then) = znode.acl.clone() else { continue };
+            let own = self.last.at(&znode.path).find(|(deletion, _)| deletion.stat.czxid == znode.stat.czxid);
+            let mut acl = own.map_or_else(|| then.clone(), |(_, own)| with_own_changes(&then, own));
+            if !present.znodes.contains_key(&znode.path) {
+                let as_parent = Parent { stat: znode.stat, acl: acl.clone() };
+                acl = self.after_successors(acl, znode);
+                let parent = parent_of(&znode.path).unwrap_or("/");
+                let acl_after = |path: &str| coming.get(path).map(|(_, acl)| acl).or_else(|| present.acl(path));
+                if let (Some(before), Some(after)) = (parents.get(&znode.path), acl_after(parent)) {
+                    let coming_parent = coming.get(parent).map(|(parent, _)| parent);
+                    if coming_parent.is_some_and(|it| it.is_older_than(before) && is_stricter(&it.acl, &before.acl)) {
+                        return Err(parent_is_older(znode, parent));
+                    }
+                    let is_protected = lineage_of(parent).filter_map(acl_after).any(Acl::is_for_subtree);
+                    let stat = coming_parent.map(|it| &it.stat).or_else(|| present.stat(parent));
+                    let rest = if stat.is_some_and(|stat| stat.czxid != before.stat.czxid) {
+                        let (acl, former) = self.after_deleted_parents(acl.clone(), znode, &before.acl);
+                        self.under_new_parent(acl, former, after, is_protected)
+                    } else {
+                        self.with_parents_changes(acl.clone(), &before.acl, after, is_protected)
+                    };
+                    acl = self.with_an_owner(rest, &acl, after).ok_or_else(|| no_owner_left(znode, parent))?;
                 }
-                let is_protected = lineage_of(parent).filter_map(acl_after).any(Acl::is_for_subtree);
-                let stat = coming_parent.map(|it| &it.stat).or_else(|| present.stat(parent));
-                acl = if stat.is_some_and(|stat| stat.czxid != before.stat.czxid) {
-                    let (acl, former) = after_deleted_parents(acl, znode, &before.acl, last);
-                    under_new_parent(acl, former, after, is_protected).ok_or_else(|| nobody_left(znode, parent))?
-                } else {
-                    with_parents_changes(acl, &before.acl, after, is_protected)
-                };
+                coming.insert(znode.path.clone(), (as_parent, acl.clone()));
+                if acl != then {
+                    narrowed.insert(znode.path.clone());
+                }
             }
-            coming.insert(znode.path.clone(), (as_parent, acl.clone()));
-            if acl != then {
-                narrowed.insert(znode.path.clone());
+            znode.acl = Some(acl);
+        }
+        Ok(narrowed)
+    }
+
+    /// Takes away what the later znodes at the same path did not grant.
+    fn after_successors(&self, mut acl: Acl, znode: &TreeNode) -> Acl {
+        for (deletion, successor) in self.last.at(&znode.path) {
+            if deletion.stat.czxid > znode.stat.czxid && is_of_owners(successor, &deletion.stat, &acl) {
+                let rest = without_newcomers(&with_own_changes(&acl, successor), &acl);
+                if !grants_nothing(&rest) {
+                    acl = rest;
+                }
             }
         }
-        znode.acl = Some(acl);
+        acl
     }
-    Ok(narrowed)
-}
 
-/// Takes away what the later znodes at the same path did not grant.
-fn after_successors(mut acl: Acl, znode: &TreeNode, last: &LastAcls) -> Acl {
-    for (deletion, successor) in last.at(&znode.path).filter(|(deletion, _)| deletion.stat.czxid > znode.stat.czxid) {
-        if is_of_owners(successor, &deletion.stat, &acl) {
-            acl = without_newcomers(&with_own_changes(&acl, successor), &acl).unwrap_or(acl);
+    /// Takes away what the parent had lost at each of its deletions. `former` is its earlier ACL. Also returns the ACL
+    /// to compare the next parent with: the last one that has taken access away. So a grant for a while is no loss.
+    fn after_deleted_parents(&self, mut acl: Acl, znode: &TreeNode, mut former: &'a Acl) -> (Acl, &'a Acl) {
+        let parent = parent_of(&znode.path).unwrap_or("/");
+        for (deletion, after) in self.last.at(parent).filter(|(deletion, _)| deletion.zxid > znode.stat.czxid) {
+            let rest = if deletion.stat.czxid <= znode.stat.czxid {
+                Some(self.with_parents_changes(acl.clone(), former, after, after.is_for_subtree()))
+            } else if is_of_owners(after, &deletion.stat, former) {
+                Some(self.under_new_parent(acl.clone(), former, after, false)).filter(|rest| !grants_nothing(rest))
+            } else {
+                None
+            };
+            let Some(rest) = rest else { continue };
+            if rest != acl || has_closed(former, after) {
+                acl = rest;
+                former = after;
+            }
         }
+        (acl, former)
     }
-    acl
-}
 
-/// Takes away what the parent had lost at each of its deletions. `former` is its earlier ACL. Also returns the ACL to
-/// compare the next parent with: the last one that has taken access away. So a grant for a while is no loss.
-fn after_deleted_parents<'a>(
-    mut acl: Acl,
-    znode: &TreeNode,
-    mut former: &'a Acl,
-    last: &'a LastAcls,
-) -> (Acl, &'a Acl) {
-    let parent = parent_of(&znode.path).unwrap_or("/");
-    for (deletion, after) in last.at(parent).filter(|(deletion, _)| deletion.zxid > znode.stat.czxid) {
-        let rest = if deletion.stat.czxid <= znode.stat.czxid {
-            Some(with_parents_changes(acl.clone(), former, after, after.is_for_subtree()))
-        } else if is_of_owners(after, &deletion.stat, former) {
-            under_new_parent(acl.clone(), former, after, false)
-        } else {
-            None
-        };
-        let Some(rest) = rest else { continue };
-        if rest != acl || has_closed(former, after) {
-            acl = rest;
-            former = after;
+    /// As [`Self::with_parents_changes`], for a parent that was created again.
+    fn under_new_parent(&self, acl: Acl, before: &Acl, after: &Acl, is_protected: bool) -> Acl {
+        // Everybody owns an open parent, so only the znode's own ACL tells a stranger from an owner.
+        let owners = if grants_all(before, Perms::ADMIN) { &acl } else { before };
+        if !is_protected && !shares_an_owner(owners, after) {
+            return acl;
         }
+        without_newcomers(&self.with_parents_changes(acl.clone(), before, after, is_protected), &acl)
     }
-    (acl, former)
+
+    /// `before` and `after` are the ACLs of the parent. Outside of a protected subtree, the public often loses only the
+    /// right to change a parent, so its losses count only if it may no longer read.
+    fn with_parents_changes(&self, acl: Acl, before: &Acl, after: &Acl, is_protected: bool) -> Acl {
+        let closes = has_closed(before, after) && grants_all(&acl, Perms::READ);
+        let is_closed = is_protected || closes;
+        let kept = self.with_callers_identities(after);
+        let mut lost = Vec::from_iter(beyond(before, &kept).filter(|entry| is_closed || entry.scheme != "world"));
+        if closes {
+            // Whoever may no longer read the znode must not be able to take it over.
+            lost.extend(beyond(&Acl::open(), after));
+        }
+        let rest = without(&acl, &lost);
+        let has_followed_parent = is_closed && acl == for_descendants(before);
+        let was_everybodys = grants_all(&acl, Perms::ADMIN) && !has_administrator(&rest)
+            || grants_all(&acl, Perms::READ) && grants_nothing(&rest);
+        if rest != acl && (has_followed_parent || was_everybodys) { for_descendants(after) } else { rest }
+    }
+
+    /// Grants each identity of the caller what any of them has. If an ACL now names her role instead of her name, she
+    /// has lost nothing. The roles of other users are unknown.
+    fn with_callers_identities(&self, acl: &Acl) -> Acl {
+        let is_callers = |entry: &&AclEntry| self.caller.iter().any(|own| names(entry, &own.scheme, &own.id));
+        let perms = Perms(acl.0.iter().filter(is_callers).fold(0, |perms, entry| perms | entry.perms.0));
+        let mut acl = acl.clone();
+        // A digest is known only by its name, which an earlier password has, too.
+        for Identity { scheme, id } in self.caller.iter().filter(|own| is_personal(own) && own.scheme != "digest") {
+            acl.0.push(AclEntry { perms, scheme: scheme.clone(), id: id.clone() });
+        }
+        acl
+    }
+
+    /// `rest` is what is left of `acl` below a parent with the ACL `parent`. Returns `None` to refuse it.
+    fn with_an_owner(&self, rest: Acl, acl: &Acl, parent: &Acl) -> Option<Acl> {
+        let is_administrator = |entry: &&AclEntry| entry.perms.contains(Perms::ADMIN) && entry.scheme != "world";
+        let mut owners = Vec::from_iter(acl.0.iter().filter(is_administrator).cloned());
+        let is_ownerless = grants_nothing(&rest) || !owners.is_empty() && !has_administrator(&rest);
+        if !is_ownerless || rest == *acl || rest == for_descendants(parent) {
+            return Some(rest);
+        }
+        if owners.is_empty() {
+            owners = for_descendants(acl).0;
+        }
+        let others = without(&rest, &owners).0;
+        self.keeps_owners.then(|| Acl([owners, others].concat()))
+    }
 }
 
 /// Whether a znode that was created again, and deleted with this ACL and stat, speaks for the earlier owners.
@@ -105,16 +173,6 @@ fn is_of_owners(successor: &Acl, stat: &Stat, earlier: &Acl) -> bool {
     // Everybody owns an open znode, so it takes more than a private successor to close it.
     let was_closed = stat.aversion != 0 || successor.is_for_subtree();
     shares_an_owner(earlier, successor) && (was_closed || !grants_all(earlier, Perms::ADMIN))
-}
-
-/// As [`with_parents_changes`], for a parent that was created again. Returns `None` if nobody keeps access.
-fn under_new_parent(acl: Acl, before: &Acl, after: &Acl, is_protected: bool) -> Option<Acl> {
-    // Everybody owns an open parent, so only the znode's own ACL tells a stranger from an owner.
-    let owners = if grants_all(before, Perms::ADMIN) { &acl } else { before };
-    if !is_protected && !shares_an_owner(owners, after) {
-        return Some(acl);
-    }
-    without_newcomers(&with_parents_changes(acl.clone(), before, after, is_protected), &acl)
 }
 
 /// What an older ACL lacks, nobody has lost. But it does not tell what they have lost later, either.
@@ -127,12 +185,12 @@ fn parent_is_older(znode: &TreeNode, parent: &str) -> Failure {
     ))
 }
 
-fn nobody_left(znode: &TreeNode, parent: &str) -> Failure {
+fn no_owner_left(znode: &TreeNode, parent: &str) -> Failure {
     Failure::Other(format!(
-        "nothing was changed: {} was created again without access for any of the users of {}; give one of them their \
-         former permissions on it, or undo only the other znodes",
-        escape_line(parent),
-        escape_line(&znode.path)
+        "nothing was changed: all owners of {} have lost their access to {} since; to give the znode back to them \
+         anyway, add --keep-owners, or leave it out with --exclude",
+        escape_line(&znode.path),
+        escape_line(parent)
     ))
 }
 
@@ -146,21 +204,12 @@ fn with_own_changes(then: &Acl, last: &Acl) -> Acl {
     if is_stricter(last, then) || has_protection { last.clone() } else { then.clone() }
 }
 
-/// `before` and `after` are the ACLs of the parent. Outside of a protected subtree, the public often loses only the
-/// right to change a parent, so its losses count only if it may no longer read.
-fn with_parents_changes(acl: Acl, before: &Acl, after: &Acl, is_protected: bool) -> Acl {
-    let closes = has_closed(before, after) && grants_all(&acl, Perms::READ);
-    let is_closed = is_protected || closes;
-    let mut lost = Vec::from_iter(beyond(before, after).filter(|entry| is_closed || entry.scheme != "world"));
-    if closes {
-        // Whoever may no longer read the znode must not be able to take it over.
-        lost.extend(beyond(&Acl::open(), after));
-    }
-    let rest = without(&acl, &lost);
-    let has_followed_parent = is_closed && acl == for_descendants(before);
-    let has_administrator = rest.0.iter().any(|entry| entry.perms.contains(Perms::ADMIN));
-    let is_ownerless = grants_all(&acl, Perms::ADMIN) && !has_administrator || for_descendants(&rest).0.is_empty();
-    if rest != acl && (has_followed_parent || is_ownerless) { for_descendants(after) } else { rest }
+fn has_administrator(acl: &Acl) -> bool {
+    acl.0.iter().any(|entry| entry.perms.contains(Perms::ADMIN))
+}
+
+fn grants_nothing(acl: &Acl) -> bool {
+    for_descendants(acl).0.is_empty()
 }
 
 fn has_closed(before: &Acl, after: &Acl) -> bool {
@@ -168,10 +217,8 @@ fn has_closed(before: &Acl, after: &Acl) -> bool {
 }
 
 /// Anyone may have created a znode again, so the ACL that follows from it must grant nothing beyond the `earlier` one.
-/// Returns `None` if nothing is left.
-fn without_newcomers(acl: &Acl, earlier: &Acl) -> Option<Acl> {
-    let rest = without(acl, &Vec::from_iter(beyond(acl, earlier)));
-    (!for_descendants(&rest).0.is_empty()).then_some(rest)
+fn without_newcomers(acl: &Acl, earlier: &Acl) -> Acl {
+    without(acl, &Vec::from_iter(beyond(acl, earlier)))
 }
 
 /// The owners of the `earlier` ACL are its administrators. If it has none, they are its writers, or else its readers.

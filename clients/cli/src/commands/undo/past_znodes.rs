@@ -54,34 +54,46 @@ impl PastZnodes {
         mut changes: BTreeMap<&str, PastChange>,
     ) -> Result<PastZnodes, Error> {
         let mut found = PastZnodes::default();
-        while let Some(first) = changes.values().map(|change| change.zxid).min() {
-            let mut then: BTreeMap<String, TreeNode> = BTreeMap::new();
-            match State::Past(PointInTime::Zxid(first - 1)).subtree(client, top).await {
-                Err(error) if error.reason() == Reason::NoNode => {}
-                subtree => {
-                    let needed = lineages_of(changes.keys().copied());
-                    let mut znodes = subtree?.znodes;
-                    while let Some(znode) = znodes.try_next().await? {
-                        if needed.contains(znode.path.as_str()) {
-                            then.insert(znode.path.clone(), znode);
-                        }
-                    }
-                }
-            }
-            let is_known = |path: &&str, change: &mut PastChange| {
-                change.zxid == first || then.get(*path).is_some_and(|znode| is_just_before(znode, change))
-            };
-            for (path, _) in changes.extract_if(.., is_known) {
-                let Some(znode) = then.get(path) else { continue };
-                found.insert(znode, &then, first - 1);
-                for ancestor in lineage_of(path).skip(1).filter_map(|path| then.get(path)) {
-                    if !found.znodes.contains_key(&ancestor.path) {
-                        found.insert(ancestor, &then, first - 1);
+        while !changes.is_empty() {
+            found.read_before_first(client, top, &mut changes).await?;
+        }
+        Ok(found)
+    }
+
+    /// Reads the state before the first of the `changes`, and removes those for which it serves.
+    pub(super) async fn read_before_first(
+        &mut self,
+        client: &Client,
+        top: &str,
+        changes: &mut BTreeMap<&str, PastChange>,
+    ) -> Result<(), Error> {
+        let Some(first) = changes.values().map(|change| change.zxid).min() else { return Ok(()) };
+        let mut then: BTreeMap<String, TreeNode> = BTreeMap::new();
+        match State::Past(PointInTime::Zxid(first - 1)).subtree(client, top).await {
+            Err(error) if error.reason() == Reason::NoNode => {}
+            subtree => {
+                let needed = lineages_of(changes.keys().copied());
+                let mut znodes = subtree?.znodes;
+                while let Some(znode) = znodes.try_next().await? {
+                    if needed.contains(znode.path.as_str()) {
+                        then.insert(znode.path.clone(), znode);
                     }
                 }
             }
         }
-        Ok(found)
+        let is_known = |path: &&str, change: &mut PastChange| {
+            change.zxid == first || then.get(*path).is_some_and(|znode| is_just_before(znode, change))
+        };
+        for (path, _) in changes.extract_if(.., is_known) {
+            let Some(znode) = then.get(path) else { continue };
+            self.insert(znode, &then, first - 1);
+            for ancestor in lineage_of(path).skip(1).filter_map(|path| then.get(path)) {
+                if !self.znodes.contains_key(&ancestor.path) {
+                    self.insert(ancestor, &then, first - 1);
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Gives znodes the values that they had just before these changes. Ignores a change of another znode at the path.

@@ -3,6 +3,8 @@
 use clap::Args;
 use quorate_client::Author;
 
+use crate::commands::apply::present::Present;
+use crate::disk_history::Extent;
 use crate::document::parse_id;
 use crate::exit::Failure;
 use crate::exposure::is_at_or_below;
@@ -22,6 +24,10 @@ pub(super) struct Selection {
     /// Leave this znode and those below it as they are; absolute, or relative to PATH. Can be repeated
     #[arg(long, value_name = "PATH")]
     pub(super) exclude: Vec<String>,
+
+    /// If all owners of a deleted znode have lost their access to its parent since, give it back to them anyway
+    #[arg(long)]
+    pub(super) keep_owners: bool,
 }
 
 impl Selection {
@@ -37,6 +43,11 @@ impl Selection {
             }
         };
         Ok(Selection { exclude: self.exclude.iter().map(absolute).collect::<Result<_, _>>()?, ..self.clone() })
+    }
+
+    /// Only the history can show that an excluded path, which does not exist now, once had an ephemeral znode.
+    pub(super) fn extent(&self, present: &Present) -> Extent {
+        if self.exclude.iter().all(|path| present.has_root(path)) { Extent::WithoutEphemeral } else { Extent::All }
     }
 
     /// Whether some txns of the range may stay.

@@ -96,6 +96,23 @@ impl Transactions {
         }
     }
 
+    /// Adds the txns that have come before these.
+    pub(super) fn append(&mut self, older: Transactions) {
+        self.listed.extend(older.listed);
+        self.listed.truncate(LISTED_MAX);
+        for (name, AuthorSum { author, transactions, counts }) in older.by_author {
+            let sum =
+                self.by_author.entry(name).or_insert(AuthorSum { author, transactions: 0, counts: Counts::default() });
+            sum.transactions += transactions;
+            sum.counts.created += counts.created;
+            sum.counts.changed += counts.changed;
+            sum.counts.deleted += counts.deleted;
+        }
+        self.zxids.extend(older.zxids);
+        self.reaching_outside.extend(older.reaching_outside);
+        self.first_deletion = older.first_deletion.or(self.first_deletion);
+    }
+
     /// `is_complete` tells whether the history has had all txns.
     pub(super) fn print(&self, top: &str, is_complete: bool) {
         if self.listed.is_empty() {

@@ -22,7 +22,7 @@ use alloc::vec::Vec;
 use quorate_tree::{Excerpt, Scope, Tenants, acl};
 use quorate_types::{
     Acl, Caller, Change, ChangeKind, Code, Error, Frame, FrameKind, HistoryQuery, Perms, PointInTime, Reply, Restore,
-    RestoreTarget, StreamTree, Tag, TakeoverStep, Txn, TxnBody, Zxid, path,
+    RestoreTarget, SessionId, StreamTree, Tag, TakeoverStep, Txn, TxnBody, Zxid, path,
 };
 
 use super::slice::Slice;
@@ -49,8 +49,8 @@ const TAG: Tag = Tag(0);
 pub enum Question {
     /// Has a point in time.
     Tree(StreamTree),
-    /// The changes up to `since` are not needed.
-    Changes { query: HistoryQuery, since: Option<PointInTime> },
+    /// The changes up to `since` are not needed. With `skips_ephemeral`, neither are txns of only ephemeral znodes.
+    Changes { query: HistoryQuery, since: Option<PointInTime>, skips_ephemeral: bool },
 }
 
 impl Question {
@@ -187,7 +187,7 @@ impl Replay {
             }
         }
         changes.retain(|change| self.is_recorded(change));
-        if !changes.is_empty() {
+        if !changes.iter().all(|change| self.is_dispensable(change)) {
             let changes = TxnChanges::new(zxid, txn.time_ms, at_their_indexes(changes, zxid, &txn));
             self.history.push(TxnChanges { author: txn.author.as_ref(), ..changes });
         }
@@ -224,11 +224,18 @@ impl Replay {
             // The error for a state before a tenant's creation has the time of that txn.
             (Question::Tree(_), _) => quorate_tree::is_registry(&change.path),
             (Question::Changes { .. }, None) => self.excerpt.scope().contains(&change.path),
-            // Such a deletion hides the earlier changes at and below its znode.
-            (Question::Changes { .. }, Some(_)) => {
-                change.kind == ChangeKind::Deleted && !acl::permits(&change.acl, &self.caller, Perms::READ)
-            }
+            (Question::Changes { .. }, Some(_)) => self.hides_earlier_changes(change),
         }
+    }
+
+    fn is_dispensable(&self, change: &Change) -> bool {
+        let skips_ephemeral = matches!(self.question, Question::Changes { skips_ephemeral: true, .. });
+        skips_ephemeral && change.stat.ephemeral_owner != SessionId::NONE && !self.hides_earlier_changes(change)
+    }
+
+    /// The deletion of a znode that the caller may not read hides the earlier changes at and below it.
+    fn hides_earlier_changes(&self, change: &Change) -> bool {
+        change.kind == ChangeKind::Deleted && !acl::permits(&change.acl, &self.caller, Perms::READ)
     }
 
     /// Answers after the present was pushed: calls `deliver` as a replica would, until it returns `false`. For a list

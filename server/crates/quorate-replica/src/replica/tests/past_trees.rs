@@ -550,7 +550,9 @@ fn log_lists_the_same_changes_as_the_memory() {
             let query = HistoryQuery { path: path(&top), recursive, before, limit: 1_000 };
             let replica = &run.server.replica;
             let expected = replica.watches.history().changes_of(&query, caller, replica.tree());
-            let deliveries = run.replay(&Question::Changes { query: query.clone(), since: None }, caller).unwrap();
+            let deliveries = run
+                .replay(&Question::Changes { query: query.clone(), since: None, skips_ephemeral: false }, caller)
+                .unwrap();
             let found = match &deliveries[..] {
                 [Delivery::Reply { response: Ok(Reply::History(page)), .. }] => Ok((&page.changes, page.since)),
                 [Delivery::Reply { response: Err(error), .. }] => Err(error.code()),
