@@ -51,7 +51,7 @@ class Runtime(ABC):
 
     @abstractmethod
     def start_timer(self, action: Callable[[], float], reactor: Reactor) -> Callable[[], None]:
-        """Calls `action` soon, and again after each delay that it returns. Returns a function that stops the timer.
+        """Calls `action` soon, and again within each delay that it returns. Returns a function that stops the timer.
 
         The timer needs no thread of its own, and is late whenever background work cannot run. `action` must not wait.
         """

@@ -42,7 +42,7 @@ class Threads(Runtime):
 
     def start_timer(self, action: Callable[[], float], reactor: Reactor) -> Callable[[], None]:
         def fire() -> None:
-            reactor.set_timer(fire, action())
+            reactor.set_coarse_timer(fire, action())
 
         reactor.submit(fire)
         return lambda: reactor.submit(reactor.cancel_timer, fire)

@@ -16,6 +16,9 @@ from typing import Any, Protocol, TypeAlias
 
 Action: TypeAlias = Callable[[], None]
 
+COARSE_STEP = 0.125
+"""Coarse timers are due at multiples of this time in seconds."""
+
 log = logging.getLogger("quorate_client")
 
 
@@ -33,6 +36,7 @@ class Reactor:
         self._inbox: deque[tuple[Callable[..., None], tuple[Any, ...]]] = deque()
         self._deferred: dict[Action, None] = {}
         self._timers: dict[Action, float] = {}
+        self._first_due = math.inf  # no timer is due earlier, so most turns need not look at them
         self._selector = create_selector()
         self._bell: Bell | None = None
         self._is_sleeping = False
@@ -65,7 +69,15 @@ class Reactor:
 
     def set_timer(self, action: Action, delay: float) -> None:
         """Runs the action after the delay. Replaces an earlier timer for the same action."""
-        self._timers[action] = time.monotonic() + delay
+        due = time.monotonic() + delay
+        self._timers[action] = due
+        self._first_due = min(self._first_due, due)
+
+    def set_coarse_timer(self, action: Action, delay: float) -> None:
+        """Like `set_timer`, but the action may run up to 125 ms earlier. Thousands of these share a few wake-ups."""
+        if delay >= 2 * COARSE_STEP:
+            delay -= (time.monotonic() + delay) % COARSE_STEP
+        self.set_timer(action, delay)
 
     def cancel_timer(self, action: Action) -> None:
         self._timers.pop(action, None)
@@ -94,10 +106,10 @@ class Reactor:
     def _turn(self) -> None:
         """Waits for sockets, a timer or submitted work, and does all that is due."""
         now = time.monotonic()
-        due = min(self._timers.values()) if self._timers else None
+        due = self._first_due
         self._is_sleeping = True  # before the look at the inbox, so that no call of `submit` is missed
         has_work = self._inbox or self._deferred or self._is_stopped
-        ready = self._selector.select(0 if has_work else None if due is None else due - now)
+        ready = self._selector.select(0 if has_work else None if due == math.inf else due - now)
         self._is_sleeping = False
         if self._process != os.getpid():  # with gevent, this thread is a greenlet, which continues after a fork
             self._is_stopped = True
@@ -106,11 +118,12 @@ class Reactor:
             key.data()
         self._run_queued()
         # Only timers that were due before the look at the sockets: a reply that came in time wins.
-        if due is not None and due <= now:
+        if due <= now:
             for action in list(self._timers):
                 if self._timers.get(action, math.inf) <= now:
                     del self._timers[action]
                     action()
+            self._first_due = min(self._timers.values(), default=math.inf)
 
     def _run_queued(self) -> None:
         for _ in range(len(self._inbox)):
