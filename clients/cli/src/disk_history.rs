@@ -9,7 +9,7 @@ use std::sync::Once;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressFinish, ProgressStyle};
 use quorate_client::ops::StreamTree;
-use quorate_client::{Client, Error, History, LogProgress, PointInTime, Reason, Tree};
+use quorate_client::{Client, Error, History, LogProgress, NeededChanges, PointInTime, Reason, Tree};
 use quorate_json::Timestamp;
 
 use crate::document::hex;
@@ -78,9 +78,8 @@ pub(crate) struct Changes<'a> {
 pub(crate) enum Extent {
     /// What one server has in memory.
     Memory,
-    /// Like `All`, but txns that have changed only ephemeral znodes may be missing.
-    WithoutEphemeral,
-    All,
+    /// Also what any server has on disk.
+    Log(NeededChanges),
 }
 
 impl Changes<'_> {
@@ -121,9 +120,8 @@ impl Changes<'_> {
             client.history(self.top).recursive(self.recursive).limit(PAGE_CHANGES).before(zxid).before_index(index)
         };
         let mut pages = None;
-        if self.extent != Extent::Memory {
-            let request = request(*before).may_skip_ephemeral(self.extent == Extent::WithoutEphemeral);
-            match request.continue_on_disk(Some(self.since), show_progress()).await {
+        if let Extent::Log(needed) = self.extent {
+            match request(*before).needed(needed).continue_on_disk(Some(self.since), show_progress()).await {
                 Err(error) if error.reason() == Reason::Unimplemented => {}
                 stream => pages = Some(stream?),
             }

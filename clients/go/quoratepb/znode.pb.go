@@ -76,6 +76,59 @@ func (SearchTarget) EnumDescriptor() ([]byte, []int) {
 	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{0}
 }
 
+// See StreamChangesRequest. An unknown value counts as all changes.
+type NeededChanges int32
+
+const (
+	// All changes.
+	NeededChanges_NEEDED_CHANGES_UNSPECIFIED NeededChanges = 0
+	// Those of znodes that are not ephemeral.
+	NeededChanges_NEEDED_CHANGES_NOT_EPHEMERAL NeededChanges = 1
+	// Only the deletions of such znodes.
+	NeededChanges_NEEDED_CHANGES_DELETIONS NeededChanges = 2
+)
+
+// Enum value maps for NeededChanges.
+var (
+	NeededChanges_name = map[int32]string{
+		0: "NEEDED_CHANGES_UNSPECIFIED",
+		1: "NEEDED_CHANGES_NOT_EPHEMERAL",
+		2: "NEEDED_CHANGES_DELETIONS",
+	}
+	NeededChanges_value = map[string]int32{
+		"NEEDED_CHANGES_UNSPECIFIED":   0,
+		"NEEDED_CHANGES_NOT_EPHEMERAL": 1,
+		"NEEDED_CHANGES_DELETIONS":     2,
+	}
+)
+
+func (x NeededChanges) Enum() *NeededChanges {
+	p := new(NeededChanges)
+	*p = x
+	return p
+}
+
+func (x NeededChanges) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (NeededChanges) Descriptor() protoreflect.EnumDescriptor {
+	return file_quorate_v1_znode_proto_enumTypes[1].Descriptor()
+}
+
+func (NeededChanges) Type() protoreflect.EnumType {
+	return &file_quorate_v1_znode_proto_enumTypes[1]
+}
+
+func (x NeededChanges) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use NeededChanges.Descriptor instead.
+func (NeededChanges) EnumDescriptor() ([]byte, []int) {
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{1}
+}
+
 // What is known about the author of a txn.
 type AuthorKind int32
 
@@ -125,11 +178,11 @@ func (x AuthorKind) String() string {
 }
 
 func (AuthorKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_quorate_v1_znode_proto_enumTypes[1].Descriptor()
+	return file_quorate_v1_znode_proto_enumTypes[2].Descriptor()
 }
 
 func (AuthorKind) Type() protoreflect.EnumType {
-	return &file_quorate_v1_znode_proto_enumTypes[1]
+	return &file_quorate_v1_znode_proto_enumTypes[2]
 }
 
 func (x AuthorKind) Number() protoreflect.EnumNumber {
@@ -138,7 +191,7 @@ func (x AuthorKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use AuthorKind.Descriptor instead.
 func (AuthorKind) EnumDescriptor() ([]byte, []int) {
-	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{1}
+	return file_quorate_v1_znode_proto_rawDescGZIP(), []int{2}
 }
 
 // See ZnodeService.Create.
@@ -2108,9 +2161,9 @@ type StreamChangesRequest struct {
 	Since isStreamChangesRequest_Since `protobuf_oneof:"since"`
 	// Where the history in memory ends, or lacks the previous data, go on with the log on disk. That takes seconds.
 	FromDisk bool `protobuf:"varint,8,opt,name=from_disk,json=fromDisk,proto3" json:"from_disk,omitempty"`
-	// Lets the server leave out txns that have changed only ephemeral znodes. It does so on disk, where millions of
-	// heartbeats would take minutes to stream.
-	MaySkipEphemeral bool `protobuf:"varint,9,opt,name=may_skip_ephemeral,json=maySkipEphemeral,proto3" json:"may_skip_ephemeral,omitempty"`
+	// The changes that the caller needs. The server may leave out txns without one, and does so on disk, where millions
+	// of heartbeats would take minutes to stream.
+	Needed NeededChanges `protobuf:"varint,9,opt,name=needed,proto3,enum=quorate.v1.NeededChanges" json:"needed,omitempty"`
 	// Default: none.
 	Options       *RequestOptions `protobuf:"bytes,15,opt,name=options,proto3,oneof" json:"options,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2214,11 +2267,11 @@ func (x *StreamChangesRequest) GetFromDisk() bool {
 	return false
 }
 
-func (x *StreamChangesRequest) GetMaySkipEphemeral() bool {
+func (x *StreamChangesRequest) GetNeeded() NeededChanges {
 	if x != nil {
-		return x.MaySkipEphemeral
+		return x.Needed
 	}
-	return false
+	return NeededChanges_NEEDED_CHANGES_UNSPECIFIED
 }
 
 func (x *StreamChangesRequest) GetOptions() *RequestOptions {
@@ -4702,7 +4755,7 @@ const file_quorate_v1_znode_proto_rawDesc = "" +
 	"\x14may_continue_on_disk\x18\v \x01(\bR\x11mayContinueOnDisk\x12'\n" +
 	"\x0freaches_outside\x18\f \x03(\bR\x0ereachesOutsideB\x13\n" +
 	"\x11_next_before_zxidB\x10\n" +
-	"\x0e_since_time_ms\"\x99\x03\n" +
+	"\x0e_since_time_ms\"\x9e\x03\n" +
 	"\x14StreamChangesRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12$\n" +
 	"\vbefore_zxid\x18\x02 \x01(\x04H\x01R\n" +
@@ -4713,8 +4766,8 @@ const file_quorate_v1_znode_proto_rawDesc = "" +
 	"\n" +
 	"since_zxid\x18\x06 \x01(\x04H\x00R\tsinceZxid\x12$\n" +
 	"\rsince_time_ms\x18\a \x01(\x03H\x00R\vsinceTimeMs\x12\x1b\n" +
-	"\tfrom_disk\x18\b \x01(\bR\bfromDisk\x12,\n" +
-	"\x12may_skip_ephemeral\x18\t \x01(\bR\x10maySkipEphemeral\x129\n" +
+	"\tfrom_disk\x18\b \x01(\bR\bfromDisk\x121\n" +
+	"\x06needed\x18\t \x01(\x0e2\x19.quorate.v1.NeededChangesR\x06needed\x129\n" +
 	"\aoptions\x18\x0f \x01(\v2\x1a.quorate.v1.RequestOptionsH\x02R\aoptions\x88\x01\x01B\a\n" +
 	"\x05sinceB\x0e\n" +
 	"\f_before_zxidB\n" +
@@ -4889,7 +4942,11 @@ const file_quorate_v1_znode_proto_rawDesc = "" +
 	"\fSearchTarget\x12\x1d\n" +
 	"\x19SEARCH_TARGET_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13SEARCH_TARGET_NAMES\x10\x01\x12\x16\n" +
-	"\x12SEARCH_TARGET_DATA\x10\x02*\xaa\x01\n" +
+	"\x12SEARCH_TARGET_DATA\x10\x02*o\n" +
+	"\rNeededChanges\x12\x1e\n" +
+	"\x1aNEEDED_CHANGES_UNSPECIFIED\x10\x00\x12 \n" +
+	"\x1cNEEDED_CHANGES_NOT_EPHEMERAL\x10\x01\x12\x1c\n" +
+	"\x18NEEDED_CHANGES_DELETIONS\x10\x02*\xaa\x01\n" +
 	"\n" +
 	"AuthorKind\x12\x1b\n" +
 	"\x17AUTHOR_KIND_UNSPECIFIED\x10\x00\x12\x18\n" +
@@ -4933,217 +4990,219 @@ func file_quorate_v1_znode_proto_rawDescGZIP() []byte {
 	return file_quorate_v1_znode_proto_rawDescData
 }
 
-var file_quorate_v1_znode_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_quorate_v1_znode_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
 var file_quorate_v1_znode_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
 var file_quorate_v1_znode_proto_goTypes = []any{
 	(SearchTarget)(0),                // 0: quorate.v1.SearchTarget
-	(AuthorKind)(0),                  // 1: quorate.v1.AuthorKind
-	(*CreateRequest)(nil),            // 2: quorate.v1.CreateRequest
-	(*CreateResponse)(nil),           // 3: quorate.v1.CreateResponse
-	(*GetRequest)(nil),               // 4: quorate.v1.GetRequest
-	(*GetResponse)(nil),              // 5: quorate.v1.GetResponse
-	(*ExistsRequest)(nil),            // 6: quorate.v1.ExistsRequest
-	(*ExistsResponse)(nil),           // 7: quorate.v1.ExistsResponse
-	(*SetDataRequest)(nil),           // 8: quorate.v1.SetDataRequest
-	(*SetDataResponse)(nil),          // 9: quorate.v1.SetDataResponse
-	(*DeleteRequest)(nil),            // 10: quorate.v1.DeleteRequest
-	(*DeleteResponse)(nil),           // 11: quorate.v1.DeleteResponse
-	(*ListChildrenRequest)(nil),      // 12: quorate.v1.ListChildrenRequest
-	(*ListChildrenResponse)(nil),     // 13: quorate.v1.ListChildrenResponse
-	(*Child)(nil),                    // 14: quorate.v1.Child
-	(*StreamTreeRequest)(nil),        // 15: quorate.v1.StreamTreeRequest
-	(*StreamTreeResponse)(nil),       // 16: quorate.v1.StreamTreeResponse
-	(*LogProgress)(nil),              // 17: quorate.v1.LogProgress
-	(*TreeNode)(nil),                 // 18: quorate.v1.TreeNode
-	(*SearchRequest)(nil),            // 19: quorate.v1.SearchRequest
-	(*SearchResponse)(nil),           // 20: quorate.v1.SearchResponse
-	(*SearchMatch)(nil),              // 21: quorate.v1.SearchMatch
-	(*ListChangesRequest)(nil),       // 22: quorate.v1.ListChangesRequest
-	(*ListChangesResponse)(nil),      // 23: quorate.v1.ListChangesResponse
-	(*StreamChangesRequest)(nil),     // 24: quorate.v1.StreamChangesRequest
-	(*StreamChangesResponse)(nil),    // 25: quorate.v1.StreamChangesResponse
-	(*Author)(nil),                   // 26: quorate.v1.Author
-	(*GetAclRequest)(nil),            // 27: quorate.v1.GetAclRequest
-	(*GetAclResponse)(nil),           // 28: quorate.v1.GetAclResponse
-	(*SetAclRequest)(nil),            // 29: quorate.v1.SetAclRequest
-	(*SetAclResponse)(nil),           // 30: quorate.v1.SetAclResponse
-	(*CheckRequest)(nil),             // 31: quorate.v1.CheckRequest
-	(*CheckResponse)(nil),            // 32: quorate.v1.CheckResponse
-	(*MultiRequest)(nil),             // 33: quorate.v1.MultiRequest
-	(*MultiOperation)(nil),           // 34: quorate.v1.MultiOperation
-	(*MultiResponse)(nil),            // 35: quorate.v1.MultiResponse
-	(*MultiResult)(nil),              // 36: quorate.v1.MultiResult
-	(*MultiReadRequest)(nil),         // 37: quorate.v1.MultiReadRequest
-	(*ReadOperation)(nil),            // 38: quorate.v1.ReadOperation
-	(*MultiReadResponse)(nil),        // 39: quorate.v1.MultiReadResponse
-	(*SyncRequest)(nil),              // 40: quorate.v1.SyncRequest
-	(*SyncResponse)(nil),             // 41: quorate.v1.SyncResponse
-	(*GetEphemeralsRequest)(nil),     // 42: quorate.v1.GetEphemeralsRequest
-	(*GetEphemeralsResponse)(nil),    // 43: quorate.v1.GetEphemeralsResponse
-	(*CheckAccessRequest)(nil),       // 44: quorate.v1.CheckAccessRequest
-	(*CheckAccessResponse)(nil),      // 45: quorate.v1.CheckAccessResponse
-	(*ExplainAccessRequest)(nil),     // 46: quorate.v1.ExplainAccessRequest
-	(*ExplainAccessResponse)(nil),    // 47: quorate.v1.ExplainAccessResponse
-	(*CallerGrant)(nil),              // 48: quorate.v1.CallerGrant
-	(*Verdict)(nil),                  // 49: quorate.v1.Verdict
-	(*CountDescendantsRequest)(nil),  // 50: quorate.v1.CountDescendantsRequest
-	(*CountDescendantsResponse)(nil), // 51: quorate.v1.CountDescendantsResponse
-	(*GetSizeRequest)(nil),           // 52: quorate.v1.GetSizeRequest
-	(*GetSizeResponse)(nil),          // 53: quorate.v1.GetSizeResponse
-	(*Size)(nil),                     // 54: quorate.v1.Size
-	(*ChildSize)(nil),                // 55: quorate.v1.ChildSize
-	(CreateMode)(0),                  // 56: quorate.v1.CreateMode
-	(*Acl)(nil),                      // 57: quorate.v1.Acl
-	(*RequestOptions)(nil),           // 58: quorate.v1.RequestOptions
-	(*ReplyHeader)(nil),              // 59: quorate.v1.ReplyHeader
-	(*Stat)(nil),                     // 60: quorate.v1.Stat
-	(*Event)(nil),                    // 61: quorate.v1.Event
-	(*Error)(nil),                    // 62: quorate.v1.Error
-	(*AclEntry)(nil),                 // 63: quorate.v1.AclEntry
+	(NeededChanges)(0),               // 1: quorate.v1.NeededChanges
+	(AuthorKind)(0),                  // 2: quorate.v1.AuthorKind
+	(*CreateRequest)(nil),            // 3: quorate.v1.CreateRequest
+	(*CreateResponse)(nil),           // 4: quorate.v1.CreateResponse
+	(*GetRequest)(nil),               // 5: quorate.v1.GetRequest
+	(*GetResponse)(nil),              // 6: quorate.v1.GetResponse
+	(*ExistsRequest)(nil),            // 7: quorate.v1.ExistsRequest
+	(*ExistsResponse)(nil),           // 8: quorate.v1.ExistsResponse
+	(*SetDataRequest)(nil),           // 9: quorate.v1.SetDataRequest
+	(*SetDataResponse)(nil),          // 10: quorate.v1.SetDataResponse
+	(*DeleteRequest)(nil),            // 11: quorate.v1.DeleteRequest
+	(*DeleteResponse)(nil),           // 12: quorate.v1.DeleteResponse
+	(*ListChildrenRequest)(nil),      // 13: quorate.v1.ListChildrenRequest
+	(*ListChildrenResponse)(nil),     // 14: quorate.v1.ListChildrenResponse
+	(*Child)(nil),                    // 15: quorate.v1.Child
+	(*StreamTreeRequest)(nil),        // 16: quorate.v1.StreamTreeRequest
+	(*StreamTreeResponse)(nil),       // 17: quorate.v1.StreamTreeResponse
+	(*LogProgress)(nil),              // 18: quorate.v1.LogProgress
+	(*TreeNode)(nil),                 // 19: quorate.v1.TreeNode
+	(*SearchRequest)(nil),            // 20: quorate.v1.SearchRequest
+	(*SearchResponse)(nil),           // 21: quorate.v1.SearchResponse
+	(*SearchMatch)(nil),              // 22: quorate.v1.SearchMatch
+	(*ListChangesRequest)(nil),       // 23: quorate.v1.ListChangesRequest
+	(*ListChangesResponse)(nil),      // 24: quorate.v1.ListChangesResponse
+	(*StreamChangesRequest)(nil),     // 25: quorate.v1.StreamChangesRequest
+	(*StreamChangesResponse)(nil),    // 26: quorate.v1.StreamChangesResponse
+	(*Author)(nil),                   // 27: quorate.v1.Author
+	(*GetAclRequest)(nil),            // 28: quorate.v1.GetAclRequest
+	(*GetAclResponse)(nil),           // 29: quorate.v1.GetAclResponse
+	(*SetAclRequest)(nil),            // 30: quorate.v1.SetAclRequest
+	(*SetAclResponse)(nil),           // 31: quorate.v1.SetAclResponse
+	(*CheckRequest)(nil),             // 32: quorate.v1.CheckRequest
+	(*CheckResponse)(nil),            // 33: quorate.v1.CheckResponse
+	(*MultiRequest)(nil),             // 34: quorate.v1.MultiRequest
+	(*MultiOperation)(nil),           // 35: quorate.v1.MultiOperation
+	(*MultiResponse)(nil),            // 36: quorate.v1.MultiResponse
+	(*MultiResult)(nil),              // 37: quorate.v1.MultiResult
+	(*MultiReadRequest)(nil),         // 38: quorate.v1.MultiReadRequest
+	(*ReadOperation)(nil),            // 39: quorate.v1.ReadOperation
+	(*MultiReadResponse)(nil),        // 40: quorate.v1.MultiReadResponse
+	(*SyncRequest)(nil),              // 41: quorate.v1.SyncRequest
+	(*SyncResponse)(nil),             // 42: quorate.v1.SyncResponse
+	(*GetEphemeralsRequest)(nil),     // 43: quorate.v1.GetEphemeralsRequest
+	(*GetEphemeralsResponse)(nil),    // 44: quorate.v1.GetEphemeralsResponse
+	(*CheckAccessRequest)(nil),       // 45: quorate.v1.CheckAccessRequest
+	(*CheckAccessResponse)(nil),      // 46: quorate.v1.CheckAccessResponse
+	(*ExplainAccessRequest)(nil),     // 47: quorate.v1.ExplainAccessRequest
+	(*ExplainAccessResponse)(nil),    // 48: quorate.v1.ExplainAccessResponse
+	(*CallerGrant)(nil),              // 49: quorate.v1.CallerGrant
+	(*Verdict)(nil),                  // 50: quorate.v1.Verdict
+	(*CountDescendantsRequest)(nil),  // 51: quorate.v1.CountDescendantsRequest
+	(*CountDescendantsResponse)(nil), // 52: quorate.v1.CountDescendantsResponse
+	(*GetSizeRequest)(nil),           // 53: quorate.v1.GetSizeRequest
+	(*GetSizeResponse)(nil),          // 54: quorate.v1.GetSizeResponse
+	(*Size)(nil),                     // 55: quorate.v1.Size
+	(*ChildSize)(nil),                // 56: quorate.v1.ChildSize
+	(CreateMode)(0),                  // 57: quorate.v1.CreateMode
+	(*Acl)(nil),                      // 58: quorate.v1.Acl
+	(*RequestOptions)(nil),           // 59: quorate.v1.RequestOptions
+	(*ReplyHeader)(nil),              // 60: quorate.v1.ReplyHeader
+	(*Stat)(nil),                     // 61: quorate.v1.Stat
+	(*Event)(nil),                    // 62: quorate.v1.Event
+	(*Error)(nil),                    // 63: quorate.v1.Error
+	(*AclEntry)(nil),                 // 64: quorate.v1.AclEntry
 }
 var file_quorate_v1_znode_proto_depIdxs = []int32{
-	56,  // 0: quorate.v1.CreateRequest.mode:type_name -> quorate.v1.CreateMode
-	57,  // 1: quorate.v1.CreateRequest.acl:type_name -> quorate.v1.Acl
-	58,  // 2: quorate.v1.CreateRequest.options:type_name -> quorate.v1.RequestOptions
-	59,  // 3: quorate.v1.CreateResponse.header:type_name -> quorate.v1.ReplyHeader
-	60,  // 4: quorate.v1.CreateResponse.stat:type_name -> quorate.v1.Stat
-	58,  // 5: quorate.v1.GetRequest.options:type_name -> quorate.v1.RequestOptions
-	59,  // 6: quorate.v1.GetResponse.header:type_name -> quorate.v1.ReplyHeader
-	60,  // 7: quorate.v1.GetResponse.stat:type_name -> quorate.v1.Stat
-	58,  // 8: quorate.v1.ExistsRequest.options:type_name -> quorate.v1.RequestOptions
-	59,  // 9: quorate.v1.ExistsResponse.header:type_name -> quorate.v1.ReplyHeader
-	60,  // 10: quorate.v1.ExistsResponse.stat:type_name -> quorate.v1.Stat
-	57,  // 11: quorate.v1.SetDataRequest.acl:type_name -> quorate.v1.Acl
-	58,  // 12: quorate.v1.SetDataRequest.options:type_name -> quorate.v1.RequestOptions
-	59,  // 13: quorate.v1.SetDataResponse.header:type_name -> quorate.v1.ReplyHeader
-	60,  // 14: quorate.v1.SetDataResponse.stat:type_name -> quorate.v1.Stat
-	58,  // 15: quorate.v1.DeleteRequest.options:type_name -> quorate.v1.RequestOptions
-	59,  // 16: quorate.v1.DeleteResponse.header:type_name -> quorate.v1.ReplyHeader
-	58,  // 17: quorate.v1.ListChildrenRequest.options:type_name -> quorate.v1.RequestOptions
-	59,  // 18: quorate.v1.ListChildrenResponse.header:type_name -> quorate.v1.ReplyHeader
-	14,  // 19: quorate.v1.ListChildrenResponse.children:type_name -> quorate.v1.Child
-	60,  // 20: quorate.v1.ListChildrenResponse.stat:type_name -> quorate.v1.Stat
-	60,  // 21: quorate.v1.Child.stat:type_name -> quorate.v1.Stat
-	58,  // 22: quorate.v1.StreamTreeRequest.options:type_name -> quorate.v1.RequestOptions
-	59,  // 23: quorate.v1.StreamTreeResponse.header:type_name -> quorate.v1.ReplyHeader
-	18,  // 24: quorate.v1.StreamTreeResponse.nodes:type_name -> quorate.v1.TreeNode
-	17,  // 25: quorate.v1.StreamTreeResponse.progress:type_name -> quorate.v1.LogProgress
-	60,  // 26: quorate.v1.TreeNode.stat:type_name -> quorate.v1.Stat
-	57,  // 27: quorate.v1.TreeNode.acl:type_name -> quorate.v1.Acl
-	56,  // 28: quorate.v1.TreeNode.mode:type_name -> quorate.v1.CreateMode
+	57,  // 0: quorate.v1.CreateRequest.mode:type_name -> quorate.v1.CreateMode
+	58,  // 1: quorate.v1.CreateRequest.acl:type_name -> quorate.v1.Acl
+	59,  // 2: quorate.v1.CreateRequest.options:type_name -> quorate.v1.RequestOptions
+	60,  // 3: quorate.v1.CreateResponse.header:type_name -> quorate.v1.ReplyHeader
+	61,  // 4: quorate.v1.CreateResponse.stat:type_name -> quorate.v1.Stat
+	59,  // 5: quorate.v1.GetRequest.options:type_name -> quorate.v1.RequestOptions
+	60,  // 6: quorate.v1.GetResponse.header:type_name -> quorate.v1.ReplyHeader
+	61,  // 7: quorate.v1.GetResponse.stat:type_name -> quorate.v1.Stat
+	59,  // 8: quorate.v1.ExistsRequest.options:type_name -> quorate.v1.RequestOptions
+	60,  // 9: quorate.v1.ExistsResponse.header:type_name -> quorate.v1.ReplyHeader
+	61,  // 10: quorate.v1.ExistsResponse.stat:type_name -> quorate.v1.Stat
+	58,  // 11: quorate.v1.SetDataRequest.acl:type_name -> quorate.v1.Acl
+	59,  // 12: quorate.v1.SetDataRequest.options:type_name -> quorate.v1.RequestOptions
+	60,  // 13: quorate.v1.SetDataResponse.header:type_name -> quorate.v1.ReplyHeader
+	61,  // 14: quorate.v1.SetDataResponse.stat:type_name -> quorate.v1.Stat
+	59,  // 15: quorate.v1.DeleteRequest.options:type_name -> quorate.v1.RequestOptions
+	60,  // 16: quorate.v1.DeleteResponse.header:type_name -> quorate.v1.ReplyHeader
+	59,  // 17: quorate.v1.ListChildrenRequest.options:type_name -> quorate.v1.RequestOptions
+	60,  // 18: quorate.v1.ListChildrenResponse.header:type_name -> quorate.v1.ReplyHeader
+	15,  // 19: quorate.v1.ListChildrenResponse.children:type_name -> quorate.v1.Child
+	61,  // 20: quorate.v1.ListChildrenResponse.stat:type_name -> quorate.v1.Stat
+	61,  // 21: quorate.v1.Child.stat:type_name -> quorate.v1.Stat
+	59,  // 22: quorate.v1.StreamTreeRequest.options:type_name -> quorate.v1.RequestOptions
+	60,  // 23: quorate.v1.StreamTreeResponse.header:type_name -> quorate.v1.ReplyHeader
+	19,  // 24: quorate.v1.StreamTreeResponse.nodes:type_name -> quorate.v1.TreeNode
+	18,  // 25: quorate.v1.StreamTreeResponse.progress:type_name -> quorate.v1.LogProgress
+	61,  // 26: quorate.v1.TreeNode.stat:type_name -> quorate.v1.Stat
+	58,  // 27: quorate.v1.TreeNode.acl:type_name -> quorate.v1.Acl
+	57,  // 28: quorate.v1.TreeNode.mode:type_name -> quorate.v1.CreateMode
 	0,   // 29: quorate.v1.SearchRequest.target:type_name -> quorate.v1.SearchTarget
-	58,  // 30: quorate.v1.SearchRequest.options:type_name -> quorate.v1.RequestOptions
-	59,  // 31: quorate.v1.SearchResponse.header:type_name -> quorate.v1.ReplyHeader
-	21,  // 32: quorate.v1.SearchResponse.matches:type_name -> quorate.v1.SearchMatch
-	60,  // 33: quorate.v1.SearchMatch.stat:type_name -> quorate.v1.Stat
-	58,  // 34: quorate.v1.ListChangesRequest.options:type_name -> quorate.v1.RequestOptions
-	59,  // 35: quorate.v1.ListChangesResponse.header:type_name -> quorate.v1.ReplyHeader
-	61,  // 36: quorate.v1.ListChangesResponse.changes:type_name -> quorate.v1.Event
-	26,  // 37: quorate.v1.ListChangesResponse.authors:type_name -> quorate.v1.Author
-	56,  // 38: quorate.v1.ListChangesResponse.modes:type_name -> quorate.v1.CreateMode
-	58,  // 39: quorate.v1.StreamChangesRequest.options:type_name -> quorate.v1.RequestOptions
-	59,  // 40: quorate.v1.StreamChangesResponse.header:type_name -> quorate.v1.ReplyHeader
-	23,  // 41: quorate.v1.StreamChangesResponse.page:type_name -> quorate.v1.ListChangesResponse
-	17,  // 42: quorate.v1.StreamChangesResponse.progress:type_name -> quorate.v1.LogProgress
-	1,   // 43: quorate.v1.Author.kind:type_name -> quorate.v1.AuthorKind
-	58,  // 44: quorate.v1.GetAclRequest.options:type_name -> quorate.v1.RequestOptions
-	59,  // 45: quorate.v1.GetAclResponse.header:type_name -> quorate.v1.ReplyHeader
-	57,  // 46: quorate.v1.GetAclResponse.acl:type_name -> quorate.v1.Acl
-	60,  // 47: quorate.v1.GetAclResponse.stat:type_name -> quorate.v1.Stat
-	57,  // 48: quorate.v1.SetAclRequest.acl:type_name -> quorate.v1.Acl
-	58,  // 49: quorate.v1.SetAclRequest.options:type_name -> quorate.v1.RequestOptions
-	59,  // 50: quorate.v1.SetAclResponse.header:type_name -> quorate.v1.ReplyHeader
-	60,  // 51: quorate.v1.SetAclResponse.stat:type_name -> quorate.v1.Stat
-	34,  // 52: quorate.v1.MultiRequest.operations:type_name -> quorate.v1.MultiOperation
-	58,  // 53: quorate.v1.MultiRequest.options:type_name -> quorate.v1.RequestOptions
-	2,   // 54: quorate.v1.MultiOperation.create:type_name -> quorate.v1.CreateRequest
-	10,  // 55: quorate.v1.MultiOperation.delete:type_name -> quorate.v1.DeleteRequest
-	8,   // 56: quorate.v1.MultiOperation.set_data:type_name -> quorate.v1.SetDataRequest
-	29,  // 57: quorate.v1.MultiOperation.set_acl:type_name -> quorate.v1.SetAclRequest
-	31,  // 58: quorate.v1.MultiOperation.check:type_name -> quorate.v1.CheckRequest
-	59,  // 59: quorate.v1.MultiResponse.header:type_name -> quorate.v1.ReplyHeader
-	36,  // 60: quorate.v1.MultiResponse.results:type_name -> quorate.v1.MultiResult
-	3,   // 61: quorate.v1.MultiResult.create:type_name -> quorate.v1.CreateResponse
-	11,  // 62: quorate.v1.MultiResult.delete:type_name -> quorate.v1.DeleteResponse
-	9,   // 63: quorate.v1.MultiResult.set_data:type_name -> quorate.v1.SetDataResponse
-	30,  // 64: quorate.v1.MultiResult.set_acl:type_name -> quorate.v1.SetAclResponse
-	32,  // 65: quorate.v1.MultiResult.check:type_name -> quorate.v1.CheckResponse
-	5,   // 66: quorate.v1.MultiResult.get:type_name -> quorate.v1.GetResponse
-	7,   // 67: quorate.v1.MultiResult.exists:type_name -> quorate.v1.ExistsResponse
-	13,  // 68: quorate.v1.MultiResult.list_children:type_name -> quorate.v1.ListChildrenResponse
-	28,  // 69: quorate.v1.MultiResult.get_acl:type_name -> quorate.v1.GetAclResponse
-	62,  // 70: quorate.v1.MultiResult.error:type_name -> quorate.v1.Error
-	38,  // 71: quorate.v1.MultiReadRequest.operations:type_name -> quorate.v1.ReadOperation
-	58,  // 72: quorate.v1.MultiReadRequest.options:type_name -> quorate.v1.RequestOptions
-	4,   // 73: quorate.v1.ReadOperation.get:type_name -> quorate.v1.GetRequest
-	6,   // 74: quorate.v1.ReadOperation.exists:type_name -> quorate.v1.ExistsRequest
-	12,  // 75: quorate.v1.ReadOperation.list_children:type_name -> quorate.v1.ListChildrenRequest
-	27,  // 76: quorate.v1.ReadOperation.get_acl:type_name -> quorate.v1.GetAclRequest
-	59,  // 77: quorate.v1.MultiReadResponse.header:type_name -> quorate.v1.ReplyHeader
-	36,  // 78: quorate.v1.MultiReadResponse.results:type_name -> quorate.v1.MultiResult
-	58,  // 79: quorate.v1.SyncRequest.options:type_name -> quorate.v1.RequestOptions
-	59,  // 80: quorate.v1.SyncResponse.header:type_name -> quorate.v1.ReplyHeader
-	58,  // 81: quorate.v1.GetEphemeralsRequest.options:type_name -> quorate.v1.RequestOptions
-	59,  // 82: quorate.v1.GetEphemeralsResponse.header:type_name -> quorate.v1.ReplyHeader
-	58,  // 83: quorate.v1.CheckAccessRequest.options:type_name -> quorate.v1.RequestOptions
-	59,  // 84: quorate.v1.CheckAccessResponse.header:type_name -> quorate.v1.ReplyHeader
-	63,  // 85: quorate.v1.CheckAccessResponse.entries:type_name -> quorate.v1.AclEntry
-	58,  // 86: quorate.v1.ExplainAccessRequest.options:type_name -> quorate.v1.RequestOptions
-	59,  // 87: quorate.v1.ExplainAccessResponse.header:type_name -> quorate.v1.ReplyHeader
-	48,  // 88: quorate.v1.ExplainAccessResponse.grants:type_name -> quorate.v1.CallerGrant
-	49,  // 89: quorate.v1.ExplainAccessResponse.verdicts:type_name -> quorate.v1.Verdict
-	58,  // 90: quorate.v1.CountDescendantsRequest.options:type_name -> quorate.v1.RequestOptions
-	59,  // 91: quorate.v1.CountDescendantsResponse.header:type_name -> quorate.v1.ReplyHeader
-	58,  // 92: quorate.v1.GetSizeRequest.options:type_name -> quorate.v1.RequestOptions
-	59,  // 93: quorate.v1.GetSizeResponse.header:type_name -> quorate.v1.ReplyHeader
-	54,  // 94: quorate.v1.GetSizeResponse.total:type_name -> quorate.v1.Size
-	55,  // 95: quorate.v1.GetSizeResponse.biggest:type_name -> quorate.v1.ChildSize
-	54,  // 96: quorate.v1.ChildSize.size:type_name -> quorate.v1.Size
-	2,   // 97: quorate.v1.ZnodeService.Create:input_type -> quorate.v1.CreateRequest
-	4,   // 98: quorate.v1.ZnodeService.Get:input_type -> quorate.v1.GetRequest
-	6,   // 99: quorate.v1.ZnodeService.Exists:input_type -> quorate.v1.ExistsRequest
-	8,   // 100: quorate.v1.ZnodeService.SetData:input_type -> quorate.v1.SetDataRequest
-	10,  // 101: quorate.v1.ZnodeService.Delete:input_type -> quorate.v1.DeleteRequest
-	12,  // 102: quorate.v1.ZnodeService.ListChildren:input_type -> quorate.v1.ListChildrenRequest
-	15,  // 103: quorate.v1.ZnodeService.StreamTree:input_type -> quorate.v1.StreamTreeRequest
-	19,  // 104: quorate.v1.ZnodeService.Search:input_type -> quorate.v1.SearchRequest
-	22,  // 105: quorate.v1.ZnodeService.ListChanges:input_type -> quorate.v1.ListChangesRequest
-	24,  // 106: quorate.v1.ZnodeService.StreamChanges:input_type -> quorate.v1.StreamChangesRequest
-	27,  // 107: quorate.v1.ZnodeService.GetAcl:input_type -> quorate.v1.GetAclRequest
-	29,  // 108: quorate.v1.ZnodeService.SetAcl:input_type -> quorate.v1.SetAclRequest
-	33,  // 109: quorate.v1.ZnodeService.Multi:input_type -> quorate.v1.MultiRequest
-	37,  // 110: quorate.v1.ZnodeService.MultiRead:input_type -> quorate.v1.MultiReadRequest
-	40,  // 111: quorate.v1.ZnodeService.Sync:input_type -> quorate.v1.SyncRequest
-	42,  // 112: quorate.v1.ZnodeService.GetEphemerals:input_type -> quorate.v1.GetEphemeralsRequest
-	44,  // 113: quorate.v1.ZnodeService.CheckAccess:input_type -> quorate.v1.CheckAccessRequest
-	46,  // 114: quorate.v1.ZnodeService.ExplainAccess:input_type -> quorate.v1.ExplainAccessRequest
-	50,  // 115: quorate.v1.ZnodeService.CountDescendants:input_type -> quorate.v1.CountDescendantsRequest
-	52,  // 116: quorate.v1.ZnodeService.GetSize:input_type -> quorate.v1.GetSizeRequest
-	3,   // 117: quorate.v1.ZnodeService.Create:output_type -> quorate.v1.CreateResponse
-	5,   // 118: quorate.v1.ZnodeService.Get:output_type -> quorate.v1.GetResponse
-	7,   // 119: quorate.v1.ZnodeService.Exists:output_type -> quorate.v1.ExistsResponse
-	9,   // 120: quorate.v1.ZnodeService.SetData:output_type -> quorate.v1.SetDataResponse
-	11,  // 121: quorate.v1.ZnodeService.Delete:output_type -> quorate.v1.DeleteResponse
-	13,  // 122: quorate.v1.ZnodeService.ListChildren:output_type -> quorate.v1.ListChildrenResponse
-	16,  // 123: quorate.v1.ZnodeService.StreamTree:output_type -> quorate.v1.StreamTreeResponse
-	20,  // 124: quorate.v1.ZnodeService.Search:output_type -> quorate.v1.SearchResponse
-	23,  // 125: quorate.v1.ZnodeService.ListChanges:output_type -> quorate.v1.ListChangesResponse
-	25,  // 126: quorate.v1.ZnodeService.StreamChanges:output_type -> quorate.v1.StreamChangesResponse
-	28,  // 127: quorate.v1.ZnodeService.GetAcl:output_type -> quorate.v1.GetAclResponse
-	30,  // 128: quorate.v1.ZnodeService.SetAcl:output_type -> quorate.v1.SetAclResponse
-	35,  // 129: quorate.v1.ZnodeService.Multi:output_type -> quorate.v1.MultiResponse
-	39,  // 130: quorate.v1.ZnodeService.MultiRead:output_type -> quorate.v1.MultiReadResponse
-	41,  // 131: quorate.v1.ZnodeService.Sync:output_type -> quorate.v1.SyncResponse
-	43,  // 132: quorate.v1.ZnodeService.GetEphemerals:output_type -> quorate.v1.GetEphemeralsResponse
-	45,  // 133: quorate.v1.ZnodeService.CheckAccess:output_type -> quorate.v1.CheckAccessResponse
-	47,  // 134: quorate.v1.ZnodeService.ExplainAccess:output_type -> quorate.v1.ExplainAccessResponse
-	51,  // 135: quorate.v1.ZnodeService.CountDescendants:output_type -> quorate.v1.CountDescendantsResponse
-	53,  // 136: quorate.v1.ZnodeService.GetSize:output_type -> quorate.v1.GetSizeResponse
-	117, // [117:137] is the sub-list for method output_type
-	97,  // [97:117] is the sub-list for method input_type
-	97,  // [97:97] is the sub-list for extension type_name
-	97,  // [97:97] is the sub-list for extension extendee
-	0,   // [0:97] is the sub-list for field type_name
+	59,  // 30: quorate.v1.SearchRequest.options:type_name -> quorate.v1.RequestOptions
+	60,  // 31: quorate.v1.SearchResponse.header:type_name -> quorate.v1.ReplyHeader
+	22,  // 32: quorate.v1.SearchResponse.matches:type_name -> quorate.v1.SearchMatch
+	61,  // 33: quorate.v1.SearchMatch.stat:type_name -> quorate.v1.Stat
+	59,  // 34: quorate.v1.ListChangesRequest.options:type_name -> quorate.v1.RequestOptions
+	60,  // 35: quorate.v1.ListChangesResponse.header:type_name -> quorate.v1.ReplyHeader
+	62,  // 36: quorate.v1.ListChangesResponse.changes:type_name -> quorate.v1.Event
+	27,  // 37: quorate.v1.ListChangesResponse.authors:type_name -> quorate.v1.Author
+	57,  // 38: quorate.v1.ListChangesResponse.modes:type_name -> quorate.v1.CreateMode
+	1,   // 39: quorate.v1.StreamChangesRequest.needed:type_name -> quorate.v1.NeededChanges
+	59,  // 40: quorate.v1.StreamChangesRequest.options:type_name -> quorate.v1.RequestOptions
+	60,  // 41: quorate.v1.StreamChangesResponse.header:type_name -> quorate.v1.ReplyHeader
+	24,  // 42: quorate.v1.StreamChangesResponse.page:type_name -> quorate.v1.ListChangesResponse
+	18,  // 43: quorate.v1.StreamChangesResponse.progress:type_name -> quorate.v1.LogProgress
+	2,   // 44: quorate.v1.Author.kind:type_name -> quorate.v1.AuthorKind
+	59,  // 45: quorate.v1.GetAclRequest.options:type_name -> quorate.v1.RequestOptions
+	60,  // 46: quorate.v1.GetAclResponse.header:type_name -> quorate.v1.ReplyHeader
+	58,  // 47: quorate.v1.GetAclResponse.acl:type_name -> quorate.v1.Acl
+	61,  // 48: quorate.v1.GetAclResponse.stat:type_name -> quorate.v1.Stat
+	58,  // 49: quorate.v1.SetAclRequest.acl:type_name -> quorate.v1.Acl
+	59,  // 50: quorate.v1.SetAclRequest.options:type_name -> quorate.v1.RequestOptions
+	60,  // 51: quorate.v1.SetAclResponse.header:type_name -> quorate.v1.ReplyHeader
+	61,  // 52: quorate.v1.SetAclResponse.stat:type_name -> quorate.v1.Stat
+	35,  // 53: quorate.v1.MultiRequest.operations:type_name -> quorate.v1.MultiOperation
+	59,  // 54: quorate.v1.MultiRequest.options:type_name -> quorate.v1.RequestOptions
+	3,   // 55: quorate.v1.MultiOperation.create:type_name -> quorate.v1.CreateRequest
+	11,  // 56: quorate.v1.MultiOperation.delete:type_name -> quorate.v1.DeleteRequest
+	9,   // 57: quorate.v1.MultiOperation.set_data:type_name -> quorate.v1.SetDataRequest
+	30,  // 58: quorate.v1.MultiOperation.set_acl:type_name -> quorate.v1.SetAclRequest
+	32,  // 59: quorate.v1.MultiOperation.check:type_name -> quorate.v1.CheckRequest
+	60,  // 60: quorate.v1.MultiResponse.header:type_name -> quorate.v1.ReplyHeader
+	37,  // 61: quorate.v1.MultiResponse.results:type_name -> quorate.v1.MultiResult
+	4,   // 62: quorate.v1.MultiResult.create:type_name -> quorate.v1.CreateResponse
+	12,  // 63: quorate.v1.MultiResult.delete:type_name -> quorate.v1.DeleteResponse
+	10,  // 64: quorate.v1.MultiResult.set_data:type_name -> quorate.v1.SetDataResponse
+	31,  // 65: quorate.v1.MultiResult.set_acl:type_name -> quorate.v1.SetAclResponse
+	33,  // 66: quorate.v1.MultiResult.check:type_name -> quorate.v1.CheckResponse
+	6,   // 67: quorate.v1.MultiResult.get:type_name -> quorate.v1.GetResponse
+	8,   // 68: quorate.v1.MultiResult.exists:type_name -> quorate.v1.ExistsResponse
+	14,  // 69: quorate.v1.MultiResult.list_children:type_name -> quorate.v1.ListChildrenResponse
+	29,  // 70: quorate.v1.MultiResult.get_acl:type_name -> quorate.v1.GetAclResponse
+	63,  // 71: quorate.v1.MultiResult.error:type_name -> quorate.v1.Error
+	39,  // 72: quorate.v1.MultiReadRequest.operations:type_name -> quorate.v1.ReadOperation
+	59,  // 73: quorate.v1.MultiReadRequest.options:type_name -> quorate.v1.RequestOptions
+	5,   // 74: quorate.v1.ReadOperation.get:type_name -> quorate.v1.GetRequest
+	7,   // 75: quorate.v1.ReadOperation.exists:type_name -> quorate.v1.ExistsRequest
+	13,  // 76: quorate.v1.ReadOperation.list_children:type_name -> quorate.v1.ListChildrenRequest
+	28,  // 77: quorate.v1.ReadOperation.get_acl:type_name -> quorate.v1.GetAclRequest
+	60,  // 78: quorate.v1.MultiReadResponse.header:type_name -> quorate.v1.ReplyHeader
+	37,  // 79: quorate.v1.MultiReadResponse.results:type_name -> quorate.v1.MultiResult
+	59,  // 80: quorate.v1.SyncRequest.options:type_name -> quorate.v1.RequestOptions
+	60,  // 81: quorate.v1.SyncResponse.header:type_name -> quorate.v1.ReplyHeader
+	59,  // 82: quorate.v1.GetEphemeralsRequest.options:type_name -> quorate.v1.RequestOptions
+	60,  // 83: quorate.v1.GetEphemeralsResponse.header:type_name -> quorate.v1.ReplyHeader
+	59,  // 84: quorate.v1.CheckAccessRequest.options:type_name -> quorate.v1.RequestOptions
+	60,  // 85: quorate.v1.CheckAccessResponse.header:type_name -> quorate.v1.ReplyHeader
+	64,  // 86: quorate.v1.CheckAccessResponse.entries:type_name -> quorate.v1.AclEntry
+	59,  // 87: quorate.v1.ExplainAccessRequest.options:type_name -> quorate.v1.RequestOptions
+	60,  // 88: quorate.v1.ExplainAccessResponse.header:type_name -> quorate.v1.ReplyHeader
+	49,  // 89: quorate.v1.ExplainAccessResponse.grants:type_name -> quorate.v1.CallerGrant
+	50,  // 90: quorate.v1.ExplainAccessResponse.verdicts:type_name -> quorate.v1.Verdict
+	59,  // 91: quorate.v1.CountDescendantsRequest.options:type_name -> quorate.v1.RequestOptions
+	60,  // 92: quorate.v1.CountDescendantsResponse.header:type_name -> quorate.v1.ReplyHeader
+	59,  // 93: quorate.v1.GetSizeRequest.options:type_name -> quorate.v1.RequestOptions
+	60,  // 94: quorate.v1.GetSizeResponse.header:type_name -> quorate.v1.ReplyHeader
+	55,  // 95: quorate.v1.GetSizeResponse.total:type_name -> quorate.v1.Size
+	56,  // 96: quorate.v1.GetSizeResponse.biggest:type_name -> quorate.v1.ChildSize
+	55,  // 97: quorate.v1.ChildSize.size:type_name -> quorate.v1.Size
+	3,   // 98: quorate.v1.ZnodeService.Create:input_type -> quorate.v1.CreateRequest
+	5,   // 99: quorate.v1.ZnodeService.Get:input_type -> quorate.v1.GetRequest
+	7,   // 100: quorate.v1.ZnodeService.Exists:input_type -> quorate.v1.ExistsRequest
+	9,   // 101: quorate.v1.ZnodeService.SetData:input_type -> quorate.v1.SetDataRequest
+	11,  // 102: quorate.v1.ZnodeService.Delete:input_type -> quorate.v1.DeleteRequest
+	13,  // 103: quorate.v1.ZnodeService.ListChildren:input_type -> quorate.v1.ListChildrenRequest
+	16,  // 104: quorate.v1.ZnodeService.StreamTree:input_type -> quorate.v1.StreamTreeRequest
+	20,  // 105: quorate.v1.ZnodeService.Search:input_type -> quorate.v1.SearchRequest
+	23,  // 106: quorate.v1.ZnodeService.ListChanges:input_type -> quorate.v1.ListChangesRequest
+	25,  // 107: quorate.v1.ZnodeService.StreamChanges:input_type -> quorate.v1.StreamChangesRequest
+	28,  // 108: quorate.v1.ZnodeService.GetAcl:input_type -> quorate.v1.GetAclRequest
+	30,  // 109: quorate.v1.ZnodeService.SetAcl:input_type -> quorate.v1.SetAclRequest
+	34,  // 110: quorate.v1.ZnodeService.Multi:input_type -> quorate.v1.MultiRequest
+	38,  // 111: quorate.v1.ZnodeService.MultiRead:input_type -> quorate.v1.MultiReadRequest
+	41,  // 112: quorate.v1.ZnodeService.Sync:input_type -> quorate.v1.SyncRequest
+	43,  // 113: quorate.v1.ZnodeService.GetEphemerals:input_type -> quorate.v1.GetEphemeralsRequest
+	45,  // 114: quorate.v1.ZnodeService.CheckAccess:input_type -> quorate.v1.CheckAccessRequest
+	47,  // 115: quorate.v1.ZnodeService.ExplainAccess:input_type -> quorate.v1.ExplainAccessRequest
+	51,  // 116: quorate.v1.ZnodeService.CountDescendants:input_type -> quorate.v1.CountDescendantsRequest
+	53,  // 117: quorate.v1.ZnodeService.GetSize:input_type -> quorate.v1.GetSizeRequest
+	4,   // 118: quorate.v1.ZnodeService.Create:output_type -> quorate.v1.CreateResponse
+	6,   // 119: quorate.v1.ZnodeService.Get:output_type -> quorate.v1.GetResponse
+	8,   // 120: quorate.v1.ZnodeService.Exists:output_type -> quorate.v1.ExistsResponse
+	10,  // 121: quorate.v1.ZnodeService.SetData:output_type -> quorate.v1.SetDataResponse
+	12,  // 122: quorate.v1.ZnodeService.Delete:output_type -> quorate.v1.DeleteResponse
+	14,  // 123: quorate.v1.ZnodeService.ListChildren:output_type -> quorate.v1.ListChildrenResponse
+	17,  // 124: quorate.v1.ZnodeService.StreamTree:output_type -> quorate.v1.StreamTreeResponse
+	21,  // 125: quorate.v1.ZnodeService.Search:output_type -> quorate.v1.SearchResponse
+	24,  // 126: quorate.v1.ZnodeService.ListChanges:output_type -> quorate.v1.ListChangesResponse
+	26,  // 127: quorate.v1.ZnodeService.StreamChanges:output_type -> quorate.v1.StreamChangesResponse
+	29,  // 128: quorate.v1.ZnodeService.GetAcl:output_type -> quorate.v1.GetAclResponse
+	31,  // 129: quorate.v1.ZnodeService.SetAcl:output_type -> quorate.v1.SetAclResponse
+	36,  // 130: quorate.v1.ZnodeService.Multi:output_type -> quorate.v1.MultiResponse
+	40,  // 131: quorate.v1.ZnodeService.MultiRead:output_type -> quorate.v1.MultiReadResponse
+	42,  // 132: quorate.v1.ZnodeService.Sync:output_type -> quorate.v1.SyncResponse
+	44,  // 133: quorate.v1.ZnodeService.GetEphemerals:output_type -> quorate.v1.GetEphemeralsResponse
+	46,  // 134: quorate.v1.ZnodeService.CheckAccess:output_type -> quorate.v1.CheckAccessResponse
+	48,  // 135: quorate.v1.ZnodeService.ExplainAccess:output_type -> quorate.v1.ExplainAccessResponse
+	52,  // 136: quorate.v1.ZnodeService.CountDescendants:output_type -> quorate.v1.CountDescendantsResponse
+	54,  // 137: quorate.v1.ZnodeService.GetSize:output_type -> quorate.v1.GetSizeResponse
+	118, // [118:138] is the sub-list for method output_type
+	98,  // [98:118] is the sub-list for method input_type
+	98,  // [98:98] is the sub-list for extension type_name
+	98,  // [98:98] is the sub-list for extension extendee
+	0,   // [0:98] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_znode_proto_init() }
@@ -5235,7 +5294,7 @@ func file_quorate_v1_znode_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_znode_proto_rawDesc), len(file_quorate_v1_znode_proto_rawDesc)),
-			NumEnums:      2,
+			NumEnums:      3,
 			NumMessages:   54,
 			NumExtensions: 0,
 			NumServices:   1,

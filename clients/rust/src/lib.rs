@@ -81,8 +81,8 @@ pub use self::error::{Error, Reason};
 pub use self::health::{Health, Stale};
 pub use self::ops::{
     AcquireLock, Acquired, Call, Check, ClusterCall, History, HistoryPages, Hold, Holder, Holders, ListedSession,
-    LockMode, LogProgress, Match, Matches, PointInTime, Released, Renewed, Restored, SessionClient, SessionPage,
-    Snapshot, Status, TenantCall, Tree,
+    LockMode, LogProgress, Match, Matches, NeededChanges, PointInTime, Released, Renewed, Restored, SessionClient,
+    SessionPage, Snapshot, Status, TenantCall, Tree,
 };
 pub use self::options::trace::{Span, TraceContext};
 pub use self::options::{CallOptions, Consistency, RequestId, SessionCredential, ZxidBound};

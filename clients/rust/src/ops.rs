@@ -28,7 +28,7 @@ pub use self::cluster::{
     Reconfigure, StatusDetails, TransferLeadership,
 };
 pub use self::explanation::ExplainAccess;
-pub use self::history::{History, HistoryPages, ListChanges};
+pub use self::history::{History, HistoryPages, ListChanges, NeededChanges};
 pub use self::lock::{
     AcquireLock, Acquired, Hold, HoldCall, Holder, Holders, LockMode, ObserveLock, Released, Renewed,
 };

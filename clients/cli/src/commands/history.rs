@@ -3,7 +3,7 @@
 use std::ops::ControlFlow;
 
 use clap::Args;
-use quorate_client::{Author, Client, Event, EventKind, History as Page, PointInTime};
+use quorate_client::{Author, Client, Event, EventKind, History as Page, NeededChanges, PointInTime};
 use quorate_json::{ChangeDocument, Timestamp};
 
 use crate::disk_history::{Changes, Extent, Reach};
@@ -100,7 +100,13 @@ impl History {
         printer: &mut Printer,
     ) -> Result<(), Failure> {
         check_zxid(since)?;
-        let changes = Changes { top: &self.path, recursive: self.recursive, through: None, since, extent: Extent::All };
+        let changes = Changes {
+            top: &self.path,
+            recursive: self.recursive,
+            through: None,
+            since,
+            extent: Extent::Log(NeededChanges::All),
+        };
         // The next page may take a while, so each is flushed.
         let print = |page: &Page| match (self.print_page(page, listing, printer), printer.flush()) {
             (Ok(true), Ok(())) => ControlFlow::Continue(()),

@@ -249,7 +249,7 @@ impl Undo {
         };
         // These come last, so that a long plan does not push them away from the question.
         if !printer.is_json() && !plan.changes.is_empty() {
-            changes.transactions.print(&self.path, changes.is_complete);
+            changes.transactions.print(&self.path, changes.has_all_txns);
         }
         if let Some(last) = source.last.as_ref()
             && !plan.changes.is_empty()

@@ -27,7 +27,7 @@ impl Client {
     pub fn history(&self, path: impl Into<String>) -> Rpc<ListChanges> {
         let path = self.root.to_server(path.into());
         let request = v1::ListChangesRequest { path, ..Default::default() };
-        Rpc::new(self, ListChanges { request, may_skip_ephemeral: false })
+        Rpc::new(self, ListChanges { request, needed: NeededChanges::All })
     }
 }
 
@@ -35,7 +35,19 @@ impl Client {
 #[derive(Clone, Debug)]
 pub struct ListChanges {
     request: v1::ListChangesRequest,
-    may_skip_ephemeral: bool,
+    needed: NeededChanges,
+}
+
+/// See [`Rpc::needed`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum NeededChanges {
+    /// The default.
+    All,
+    /// The changes of znodes that are not ephemeral.
+    NotEphemeral,
+    /// Only the deletions of such znodes.
+    Deletions,
 }
 
 impl Rpc<ListChanges> {
@@ -65,10 +77,10 @@ impl Rpc<ListChanges> {
         self
     }
 
-    /// Lets [`Self::continue_on_disk`] leave out txns that have changed only ephemeral znodes. That saves much time
-    /// where services write heartbeats.
-    pub fn may_skip_ephemeral(mut self, may_skip: bool) -> Rpc<ListChanges> {
-        self.operation.may_skip_ephemeral = may_skip;
+    /// Lets [`Self::continue_on_disk`] leave out the txns that have none of these changes. That saves much time where
+    /// services write heartbeats.
+    pub fn needed(mut self, needed: NeededChanges) -> Rpc<ListChanges> {
+        self.operation.needed = needed;
         self
     }
 
@@ -105,6 +117,11 @@ impl Rpc<ListChanges> {
             PointInTime::Zxid(zxid) => Since::SinceZxid(zxid),
             PointInTime::TimeMs(time_ms) => Since::SinceTimeMs(time_ms),
         });
+        let needed = match self.operation.needed {
+            NeededChanges::All => v1::NeededChanges::Unspecified,
+            NeededChanges::NotEphemeral => v1::NeededChanges::NotEphemeral,
+            NeededChanges::Deletions => v1::NeededChanges::Deletions,
+        };
         let request = v1::StreamChangesRequest {
             path,
             before_zxid,
@@ -113,7 +130,7 @@ impl Rpc<ListChanges> {
             before_index,
             since,
             from_disk: true,
-            may_skip_ephemeral: self.operation.may_skip_ephemeral,
+            needed: needed.into(),
             options,
         };
         let with_options = |options| v1::StreamChangesRequest { options, ..request.clone() };

@@ -51,10 +51,12 @@ export async function withoutLostAccess(top, earlier, present, changes) {
   const znodes = earlier.map((znode) => {
     const { path, stat, acl: then = OPEN } = znode;
     const ends = endsOf(znode);
-    let acl = withOwnChanges(then, ends.find(({ isSuccessor }) => !isSuccessor)?.acl ?? then);
+    const last = ends.find(({ isSuccessor }) => !isSuccessor) ?? { acl: then, stat };
+    let acl = withOwnChanges(then, last.acl, last.stat.mzxid === stat.mzxid);
     if (present.has(path)) return { ...znode, acl };
+    if (hasLostOwners(then, acl, last.acl)) throw noOwnerLeft(path);
     for (const end of ends.filter(({ isSuccessor }) => isSuccessor)) {
-      const rest = withoutNewcomers(withOwnChanges(acl, end.acl), acl);
+      const rest = withoutNewcomers(withOwnChanges(acl, end.acl, false), acl);
       if (isOfOwners(end, acl) && !grantsNothing(rest)) acl = rest;
     }
     const parent = byPath.get(parentOf(path));
@@ -67,7 +69,7 @@ export async function withoutLostAccess(top, earlier, present, changes) {
     } else {
       acl = withParentsChanges(acl, parent?.acl, parentNow, isProtected);
     }
-    if (hasLostOwners(own, acl) && !areSame(acl, grantsOf(parentNow ?? []))) throw noOwnerLeft(path);
+    if (hasLostOwners(own, acl, parentNow ?? [])) throw noOwnerLeft(path);
     after.set(path, acl);
     if (!areSame(acl, then)) narrowed.push(path);
     return { ...znode, acl };
@@ -106,15 +108,16 @@ const hasAdministrator = (/** @type {Entries} */ acl) => acl.some(({ perms }) =>
 
 const grantsNothing = (/** @type {Entries} */ acl) => grantsOf(acl).length === 0;
 
-/** @param {Entries} acl @param {Entries} rest What is left of it. */
-function hasLostOwners(acl, rest) {
+/** @param {Entries} acl @param {Entries} rest What is left of it because of the later ACL. @param {Entries} later */
+function hasLostOwners(acl, rest, later) {
+  if (areSame(rest, acl) || areSame(grantsOf(rest), grantsOf(later))) return false;
   const hadOwners = hasAdministrator(acl.filter(({ scheme }) => scheme !== "world"));
-  return !areSame(rest, acl) && (grantsNothing(rest) || (hadOwners && !hasAdministrator(rest)));
+  return grantsNothing(rest) || (hadOwners && !hasAdministrator(rest));
 }
 
 const noOwnerLeft = (/** @type {string} */ path) =>
   new Error(
-    `All owners of ${path} have lost their access to ${parentOf(path)} since. ` +
+    `All owners of ${path} have lost their access since, to it or to its parent. ` +
       "To give the znode back to them anyway, use quorate undo --keep-owners.",
   );
 
@@ -182,12 +185,16 @@ function sharesAnOwner(earlier, other) {
   );
 }
 
-/** @param {Entries} then @param {Entries} last The ACL with which the znode was deleted. */
-function withOwnChanges(then, last) {
-  const lost = beyond(then, last);
-  // The znode was opened for another value than the one that comes back.
-  if (isPrivate(then) && !isPrivate(last)) return without(then, lost);
-  return lost.length > 0 || (protects(last) && !protects(then)) ? last : then;
+/**
+ * The new readers of a znode must not get an earlier value.
+ * @param {Entries} then @param {Entries} last The ACL with which the znode was deleted. @param {boolean} hasSameValue
+ */
+function withOwnChanges(then, last, hasSameValue) {
+  const gainsProtection = protects(last) && !protects(then);
+  if (beyond(then, last).length === 0 && !gainsProtection) return then;
+  if (!isPrivate(then) || (hasSameValue && isPrivate(last))) return last;
+  const rest = without(then, beyond(then, withCallersIdentities(last)));
+  return gainsProtection ? [...rest, ...last.filter(({ scheme }) => scheme === "subtree")] : rest;
 }
 
 /**

@@ -7,7 +7,7 @@ use std::task::{Context, Poll, ready};
 
 use quorate_proto::v1;
 use quorate_proto::v1::stream_changes_request::Since;
-use quorate_replica::{Delivery, Question};
+use quorate_replica::{Delivery, NeededChanges, Question};
 use quorate_runtime::handles::Handles;
 use quorate_runtime::poll_sender::Outgoing;
 use quorate_runtime::published::Published;
@@ -27,7 +27,7 @@ pub(super) struct ChangeStream {
     /// Where the next page begins.
     query: HistoryQuery,
     since: Option<PointInTime>,
-    skips_ephemeral: bool,
+    needed: NeededChanges,
     /// Only if the request allows it.
     disk: Option<DiskReading>,
     /// The last page if the log has nothing to add.
@@ -42,7 +42,11 @@ pub(super) fn begin(
     request: v1::StreamChangesRequest,
     outgoing: &mut Outgoing,
 ) -> Result<ChangeStream, Refusal> {
-    let skips_ephemeral = request.may_skip_ephemeral;
+    let needed = match request.needed() {
+        v1::NeededChanges::Unspecified => NeededChanges::All,
+        v1::NeededChanges::NotEphemeral => NeededChanges::NotEphemeral,
+        v1::NeededChanges::Deletions => NeededChanges::Deletions,
+    };
     let v1::StreamChangesRequest {
         path, before_zxid, limit, recursive, before_index, since, from_disk, options, ..
     } = request;
@@ -55,7 +59,7 @@ pub(super) fn begin(
     });
     let disk = from_disk.then(|| DiskReading::new(handles, &request.caller));
     outgoing.push((Tag(0), request.clone()));
-    Ok(ChangeStream { request, query, since, skips_ephemeral, disk, end: None, unsent: None })
+    Ok(ChangeStream { request, query, since, needed, disk, end: None, unsent: None })
 }
 
 impl ChangeStream {
@@ -76,10 +80,7 @@ impl ChangeStream {
             (None, Some(disk)) if goes_on => {
                 self.query.before = rest;
                 let query = self.query.clone();
-                disk.ask(
-                    Question::Changes { query, since: self.since, skips_ephemeral: self.skips_ephemeral },
-                    present,
-                );
+                disk.ask(Question::Changes { query, since: self.since, needed: self.needed }, present);
                 self.end = Some(HistoryPage { changes: Vec::new(), is_cut_short: false, ..page });
                 page.next_before = Some(rest);
             }

@@ -109,7 +109,7 @@ pub use recovery::{RecoveredState, Recovery};
 pub use replica::{Replica, Workload};
 pub use reservations::{Demand, OutboxReservation};
 pub use watch::ids::WatchIds;
-pub use watch::replay::{Interruption, Question, Replay};
+pub use watch::replay::{Interruption, NeededChanges, Question, Replay};
 pub use watch::sample::SampledWatch;
 pub use writes::UnknownTxn;
 

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, stream};
-use quorate_client::{Client, CreateMode, PointInTime, Reason};
+use quorate_client::{Client, CreateMode, NeededChanges, PointInTime, Reason};
 use quorate_tests::harness::{Ensemble, EnsembleOptions, Server, WAIT_MAX, wait};
 
 use super::{AuthFiles, Cli, Shop, Terminal, check, content, parse_zxid, read};
@@ -181,7 +181,7 @@ async fn heartbeats_in_the_subtree_cost_an_undo_no_reading() {
     }
 
     let since = Some(PointInTime::Zxid(parse_zxid(&start.as_str().into())));
-    let history = client.history("/app").recursive(true).may_skip_ephemeral(true);
+    let history = client.history("/app").recursive(true).needed(NeededChanges::NotEphemeral);
     let mut pages = history.continue_on_disk(since, |_| ()).await.unwrap();
     let mut paths = Vec::new();
     while let Some(page) = pages.next().await.unwrap() {
@@ -194,6 +194,12 @@ async fn heartbeats_in_the_subtree_cost_an_undo_no_reading() {
     // No znode comes back here, so the log could add nothing but a longer preview.
     let undone = operator.run("undo /own --backup saved --yes");
     assert!(undone.stderr.contains("1 updated") && !undone.stderr.contains("reading the server's log"), "{undone:?}");
+
+    // The deletion is beyond the memory, and still shows that bob was removed.
+    operator.all_ok(&["create /own/key x jwt:local/olga:cdrwa,jwt:local/bob:r", "backup second"]);
+    operator.all_ok(&["setAcl /own/key jwt:local/olga:cdrwa", "delete /own/key"]);
+    write_megabytes(operator, 2).await;
+    check(operator.run("undo /own --backup second --yes"), 0, "without the access that was taken away");
 }
 
 #[tokio::test]

@@ -364,6 +364,29 @@ fn znode_whose_owners_were_replaced_goes_to_nobody_else_and_keeps_an_owner() {
     }
 }
 
+#[test]
+fn earlier_value_goes_to_no_later_reader_and_keeps_an_owner() {
+    let Shop { server, files, .. } = &Shop::start();
+    let ann = &Terminal::with_token(server, files, "ann --tenant shop --role team");
+    let admin = &Terminal::with_token(server, files, "tom --tenant shop --scope znode:read,znode:write,tenant:admin");
+    let cases =
+        ["jwt:local/ann:cdrwa,jwt:local/web:r", "role:local/team:cdrwa", "role:local/team:cdrwa,world:anyone:r"];
+    for (number, later) in cases.into_iter().enumerate() {
+        let key = format!("/{number}");
+        ann.all_ok(&[
+            &format!("create {key} secret jwt:local/ann:cdrwa,jwt:local/bob:cdw"),
+            &format!("set {key} plain"),
+        ]);
+        let undo = format!("undo {key} --before {}", ann.last_zxid());
+        ann.all_ok(&[&format!("setAcl {key} {later}"), &format!("delete {key}")]);
+        if later.starts_with("role") {
+            check(admin.run(&format!("{undo} --dry-run")), 1, "add --keep-owners");
+        }
+        ann.ok(&format!("{undo} --yes"));
+        assert_eq!(ann.ok(&format!("getAcl {key}")).trim(), "jwt:local/ann:cdrwa", "{later}");
+    }
+}
+
 #[tokio::test]
 async fn each_znode_gets_the_acl_that_was_set_just_before_its_deletion() {
     let Shop { server, ann, .. } = &Shop::start();

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::ops::ControlFlow;
 
-use quorate_client::{Author, Client, Error, EventKind, History, PointInTime, Reason, Stat, ZnodeKind};
+use quorate_client::{Author, Client, Error, EventKind, History, NeededChanges, PointInTime, Reason, Stat, ZnodeKind};
 
 use super::selection::Selection;
 use super::transactions::Transactions;
@@ -29,6 +29,8 @@ pub(super) struct Changes {
     /// Where the history begins, if that is after the point.
     cut_at: Option<Reach>,
     pub(super) is_complete: bool,
+    /// Whether `transactions` is complete. It can end earlier than the deletions.
+    pub(super) has_all_txns: bool,
     /// A txn that names no author.
     without_author: Option<u64>,
 }
@@ -105,7 +107,31 @@ impl Changes {
             let ControlFlow::Continue(reach) = wanted.visit(client, add_page).await?;
             changes.is_complete &= reach.covers(since);
         }
+        changes.has_all_txns = changes.is_complete;
         Ok(changes)
+    }
+
+    /// Like [`Changes::read`], for the state of a backup or a data directory, which may be days old. The txns come only
+    /// from memory: a longer preview is not worth the servers' logs. With `needs_deletions`, these are read there, too.
+    ///
+    /// A backup has to work whatever has become of the servers' history, so an error only leaves the result incomplete.
+    pub(super) async fn read_beside_backup(
+        client: &Client,
+        top: &str,
+        since: PointInTime,
+        needs_deletions: bool,
+        present: &Present,
+        selection: &Selection,
+    ) -> Changes {
+        let recent = Changes::read(client, top, since, Extent::Memory, present, selection).await.unwrap_or_default();
+        if recent.is_complete || !needs_deletions {
+            return recent;
+        }
+        let extent = selection.extent(NeededChanges::Deletions, present);
+        match Changes::read(client, top, since, extent, present, selection).await {
+            Ok(all) => Changes { transactions: recent.transactions, has_all_txns: false, ..all },
+            Err(_) => recent,
+        }
     }
 
     /// Adds the changes that have come before these. All txns of both have to be chosen.
@@ -120,6 +146,7 @@ impl Changes {
         self.exclusions.extend(older.exclusions);
         self.cut_at = self.cut_at.or(older.cut_at);
         self.is_complete &= older.is_complete;
+        self.has_all_txns &= older.has_all_txns;
     }
 
     /// The changes at a path in the subtree or above it.

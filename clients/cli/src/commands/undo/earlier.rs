@@ -5,7 +5,7 @@ use std::mem::replace;
 use std::time::{Duration, Instant};
 
 use futures_util::TryStreamExt as _;
-use quorate_client::{Acl, Client, CreateMode, Error, EventKind, PointInTime, Reason, TreeNode};
+use quorate_client::{Acl, Client, CreateMode, Error, EventKind, NeededChanges, PointInTime, Reason, TreeNode};
 
 use super::changes::{Changes, PathChanges};
 use super::conflicts;
@@ -18,7 +18,6 @@ use crate::commands::apply::present::{Kept, Present};
 use crate::commands::export_acls::OpenAcls;
 use crate::commands::export_document::ImportedZnode;
 use crate::commands::import::counters::{self, LOCK_DIRECTORY};
-use crate::disk_history::Extent;
 use crate::exit::Failure;
 use crate::exposure::{lineage_of, lineages_of, parent_of};
 use crate::hidden_znodes::HiddenZnodes;
@@ -70,18 +69,16 @@ impl Earlier {
             }
             Err(error) => return Err(error.into()),
         };
-        let is_offline = matches!(state, State::Offline(_));
-        // Only a znode that comes back has missed changes of access. A longer preview is not worth the servers' logs.
-        let is_intact = subtree
-            .iter()
-            .all(|znode| !is_persistent(znode) || still_exists(znode, present) || present.is_reserved(&znode.path));
-        let extent = if is_offline && is_intact { Extent::Memory } else { selection.extent(present) };
         let changes_since = async |zxid, present: &Present| {
-            match Changes::read(client, top, PointInTime::Zxid(zxid), extent, present, selection).await {
-                // A backup has to work whatever has become of the servers' logs.
-                Err(_) if is_offline => Ok(Changes::default()),
-                changes => changes,
+            let since = PointInTime::Zxid(zxid);
+            if let State::Offline(_) = state {
+                // Only a znode that comes back has missed changes of access.
+                let is_deleted = |znode: &TreeNode| !still_exists(znode, present) && !present.is_reserved(&znode.path);
+                let needs_deletions = subtree.iter().any(|znode| is_persistent(znode) && is_deleted(znode));
+                return Ok(Changes::read_beside_backup(client, top, since, needs_deletions, present, selection).await);
             }
+            let extent = selection.extent(NeededChanges::NotEphemeral, present);
+            Changes::read(client, top, since, extent, present, selection).await
         };
         let mut changes = changes_since(zxid, present).await?;
         if began.elapsed() > PRESENT_AGE_MAX && !matches!(state, State::Recent(_)) {
@@ -107,7 +104,8 @@ impl Earlier {
         present: &Present,
         selection: &Selection,
     ) -> Result<Earlier, Failure> {
-        let changes = Changes::read(client, top, since, selection.extent(present), present, selection).await?;
+        let extent = selection.extent(NeededChanges::NotEphemeral, present);
+        let changes = Changes::read(client, top, since, extent, present, selection).await?;
         check_exclusions(selection, &changes, &[], present)?;
         let zxid = changes.first_chosen(top, selection)? - 1;
         let firsts = changes.paths.iter().filter_map(|(path, at_path)| Some((path.as_str(), at_path.first?)));

@@ -14,6 +14,9 @@ use crate::state::State;
 /// The number of deletions at one path whose ACLs are read. Each can take a pass over the log.
 const DELETIONS_MAX: usize = 10;
 
+/// A request takes about as long as this many further znodes in its reply.
+const ZNODES_PER_REQUEST: usize = 30;
+
 #[derive(Default)]
 pub(super) struct LastAcls {
     /// Oldest first.
@@ -72,29 +75,30 @@ impl LastAcls {
 /// Leaves out the znodes that the caller may not read.
 ///
 /// One state of the subtree mostly has them all. But if each ACL was changed just before its deletion, a state serves
-/// only one znode. After each such read, twice as many znodes as before are therefore read alone.
+/// only a few znodes. After each such read, twice as many znodes as before are therefore read alone. That is only for
+/// the history in memory: on disk, one znode takes as long as the subtree.
 async fn znodes_before(
     deletions: &BTreeMap<&str, PastChange>,
     client: &Client,
     top: &str,
 ) -> Result<Vec<TreeNode>, Error> {
-    let read_alone =
-        async |path, deletion: PastChange| State::Past(PointInTime::Zxid(deletion.zxid - 1)).znode(client, path).await;
+    let before = |deletion: &PastChange| PointInTime::Zxid(deletion.zxid - 1);
     let mut unread = deletions.clone();
     let mut znodes = Vec::new();
     for (ancestor, deletion) in Vec::from_iter(unread.extract_if(.., |path, _| path.len() < top.len())) {
-        znodes.extend(read_alone(ancestor, deletion).await?);
+        znodes.extend(State::Past(before(&deletion)).znode(client, ancestor).await?);
     }
     let mut found = PastZnodes::default();
     let mut alone = 0;
     while !unread.is_empty() {
         let unread_before = unread.len();
         found.read_before_first(client, top, &mut unread).await?;
-        alone = if unread_before - unread.len() > 1 { 0 } else { 2 * alone + 1 };
-        for (path, deletion) in Vec::from_iter((0..alone).map_while(|_| unread.pop_first())) {
-            // The znode may have been found as an ancestor, with an earlier ACL.
-            found.znodes.remove(path);
-            found.znodes.extend(read_alone(path, deletion).await?.map(|znode| (znode.path.clone(), znode)));
+        let served = unread_before - unread.len();
+        alone = if served * ZNODES_PER_REQUEST < unread.len() { 2 * alone + 1 } else { 0 };
+        for (path, deletion) in Vec::from_iter(unread.iter().take(alone).map(|(path, deletion)| (*path, *deletion))) {
+            let Some(znode) = State::Recent(before(&deletion)).znode(client, path).await? else { break };
+            unread.remove(path);
+            found.znodes.insert(znode.path.clone(), znode);
         }
     }
     let is_deleted_one =

@@ -46,8 +46,14 @@ impl<'a> LostAccess<'a> {
         for znode in znodes {
             let Some(then) = znode.acl.clone() else { continue };
             let own = self.last.at(&znode.path).find(|(deletion, _)| deletion.stat.czxid == znode.stat.czxid);
-            let mut acl = own.map_or_else(|| then.clone(), |(_, own)| with_own_changes(&then, own));
+            let mut acl = match own {
+                Some((deletion, last)) => self.with_own_changes(&then, last, deletion.stat.mzxid == znode.stat.mzxid),
+                None => then.clone(),
+            };
             if !present.znodes.contains_key(&znode.path) {
+                if let Some((_, last)) = own {
+                    acl = self.with_an_owner(acl, &then, last).ok_or_else(|| no_owner_left(znode))?;
+                }
                 let as_parent = Parent { stat: znode.stat, acl: acl.clone() };
                 acl = self.after_successors(acl, znode);
                 let parent = parent_of(&znode.path).unwrap_or("/");
@@ -65,7 +71,7 @@ impl<'a> LostAccess<'a> {
                     } else {
                         self.with_parents_changes(acl.clone(), &before.acl, after, is_protected)
                     };
-                    acl = self.with_an_owner(rest, &acl, after).ok_or_else(|| no_owner_left(znode, parent))?;
+                    acl = self.with_an_owner(rest, &acl, after).ok_or_else(|| no_owner_left(znode))?;
                 }
                 coming.insert(znode.path.clone(), (as_parent, acl.clone()));
                 if acl != then {
@@ -77,11 +83,27 @@ impl<'a> LostAccess<'a> {
         Ok(narrowed)
     }
 
+    /// `last` is the ACL with which the znode was deleted. Its new readers must not get an earlier value.
+    fn with_own_changes(&self, then: &Acl, last: &Acl, has_same_value: bool) -> Acl {
+        let gains_protection = last.is_for_subtree() && !then.is_for_subtree();
+        if !is_stricter(last, then) && !gains_protection {
+            return then.clone();
+        }
+        if grants_all(then, Perms::READ) || has_same_value && !grants_all(last, Perms::READ) {
+            return last.clone();
+        }
+        let mut rest = without(then, &Vec::from_iter(beyond(then, &self.with_callers_identities(last))));
+        if gains_protection {
+            rest.0.extend(last.0.iter().filter(|entry| entry.scheme == "subtree").cloned());
+        }
+        rest
+    }
+
     /// Takes away what the later znodes at the same path did not grant.
     fn after_successors(&self, mut acl: Acl, znode: &TreeNode) -> Acl {
         for (deletion, successor) in self.last.at(&znode.path) {
             if deletion.stat.czxid > znode.stat.czxid && is_of_owners(successor, &deletion.stat, &acl) {
-                let rest = without_newcomers(&with_own_changes(&acl, successor), &acl);
+                let rest = without_newcomers(&self.with_own_changes(&acl, successor, false), &acl);
                 if !grants_nothing(&rest) {
                     acl = rest;
                 }
@@ -152,12 +174,12 @@ impl<'a> LostAccess<'a> {
         acl
     }
 
-    /// `rest` is what is left of `acl` below a parent with the ACL `parent`. Returns `None` to refuse it.
-    fn with_an_owner(&self, rest: Acl, acl: &Acl, parent: &Acl) -> Option<Acl> {
+    /// `rest` is what is left of `acl` because of the ACL `later`. Returns `None` to refuse it.
+    fn with_an_owner(&self, rest: Acl, acl: &Acl, later: &Acl) -> Option<Acl> {
         let is_administrator = |entry: &&AclEntry| entry.perms.contains(Perms::ADMIN) && entry.scheme != "world";
         let mut owners = Vec::from_iter(acl.0.iter().filter(is_administrator).cloned());
         let is_ownerless = grants_nothing(&rest) || !owners.is_empty() && !has_administrator(&rest);
-        if !is_ownerless || rest == *acl || rest == for_descendants(parent) {
+        if !is_ownerless || rest == *acl || for_descendants(&rest) == for_descendants(later) {
             return Some(rest);
         }
         if owners.is_empty() {
@@ -185,23 +207,12 @@ fn parent_is_older(znode: &TreeNode, parent: &str) -> Failure {
     ))
 }
 
-fn no_owner_left(znode: &TreeNode, parent: &str) -> Failure {
+fn no_owner_left(znode: &TreeNode) -> Failure {
     Failure::Other(format!(
-        "nothing was changed: all owners of {} have lost their access to {} since; to give the znode back to them \
-         anyway, add --keep-owners, or leave it out with --exclude",
-        escape_line(&znode.path),
-        escape_line(parent)
+        "nothing was changed: all owners of {} have lost their access since, to it or to its parent; to give it back \
+         to them anyway, add --keep-owners, or else undo only the other znodes",
+        escape_line(&znode.path)
     ))
-}
-
-/// `last` is the ACL with which the znode was deleted.
-fn with_own_changes(then: &Acl, last: &Acl) -> Acl {
-    if grants_all(last, Perms::READ) && !grants_all(then, Perms::READ) {
-        // The znode was opened for another value than the one that comes back.
-        return without(then, &Vec::from_iter(beyond(then, last)));
-    }
-    let has_protection = last.is_for_subtree() && !then.is_for_subtree();
-    if is_stricter(last, then) || has_protection { last.clone() } else { then.clone() }
 }
 
 fn has_administrator(acl: &Acl) -> bool {

@@ -1,7 +1,7 @@
 //! `Selection`: which txns and paths an undo takes back.
 
 use clap::Args;
-use quorate_client::Author;
+use quorate_client::{Author, NeededChanges};
 
 use crate::commands::apply::present::Present;
 use crate::disk_history::Extent;
@@ -25,7 +25,7 @@ pub(super) struct Selection {
     #[arg(long, value_name = "PATH")]
     pub(super) exclude: Vec<String>,
 
-    /// If all owners of a deleted znode have lost their access to its parent since, give it back to them anyway
+    /// If all owners of a deleted znode have lost their access since, give it back to them anyway
     #[arg(long)]
     pub(super) keep_owners: bool,
 }
@@ -45,9 +45,11 @@ impl Selection {
         Ok(Selection { exclude: self.exclude.iter().map(absolute).collect::<Result<_, _>>()?, ..self.clone() })
     }
 
-    /// Only the history can show that an excluded path, which does not exist now, once had an ephemeral znode.
-    pub(super) fn extent(&self, present: &Present) -> Extent {
-        if self.exclude.iter().all(|path| present.has_root(path)) { Extent::WithoutEphemeral } else { Extent::All }
+    /// Reads the log for the `needed` changes, or for all if an excluded path does not exist now: only the history can
+    /// show that it once had an ephemeral znode.
+    pub(super) fn extent(&self, needed: NeededChanges, present: &Present) -> Extent {
+        let all_exist = self.exclude.iter().all(|path| present.has_root(path));
+        Extent::Log(if all_exist { needed } else { NeededChanges::All })
     }
 
     /// Whether some txns of the range may stay.

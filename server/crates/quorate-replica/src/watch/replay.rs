@@ -49,8 +49,17 @@ const TAG: Tag = Tag(0);
 pub enum Question {
     /// Has a point in time.
     Tree(StreamTree),
-    /// The changes up to `since` are not needed. With `skips_ephemeral`, neither are txns of only ephemeral znodes.
-    Changes { query: HistoryQuery, since: Option<PointInTime>, skips_ephemeral: bool },
+    /// The changes up to `since` are not needed.
+    Changes { query: HistoryQuery, since: Option<PointInTime>, needed: NeededChanges },
+}
+
+/// A list leaves out the txns that have none of these changes.
+#[derive(Clone, Copy, Debug)]
+pub enum NeededChanges {
+    All,
+    NotEphemeral,
+    /// Of znodes that are not ephemeral.
+    Deletions,
 }
 
 impl Question {
@@ -187,7 +196,7 @@ impl Replay {
             }
         }
         changes.retain(|change| self.is_recorded(change));
-        if !changes.iter().all(|change| self.is_dispensable(change)) {
+        if changes.iter().any(|change| self.is_needed(change)) {
             let changes = TxnChanges::new(zxid, txn.time_ms, at_their_indexes(changes, zxid, &txn));
             self.history.push(TxnChanges { author: txn.author.as_ref(), ..changes });
         }
@@ -228,9 +237,15 @@ impl Replay {
         }
     }
 
-    fn is_dispensable(&self, change: &Change) -> bool {
-        let skips_ephemeral = matches!(self.question, Question::Changes { skips_ephemeral: true, .. });
-        skips_ephemeral && change.stat.ephemeral_owner != SessionId::NONE && !self.hides_earlier_changes(change)
+    fn is_needed(&self, change: &Change) -> bool {
+        let Question::Changes { needed, .. } = self.question else { return true };
+        let is_ephemeral = change.stat.ephemeral_owner != SessionId::NONE;
+        let is_asked_for = match needed {
+            NeededChanges::All => true,
+            NeededChanges::NotEphemeral => !is_ephemeral,
+            NeededChanges::Deletions => !is_ephemeral && change.kind == ChangeKind::Deleted,
+        };
+        is_asked_for || self.hides_earlier_changes(change)
     }
 
     /// The deletion of a znode that the caller may not read hides the earlier changes at and below it.

@@ -551,7 +551,10 @@ fn log_lists_the_same_changes_as_the_memory() {
             let replica = &run.server.replica;
             let expected = replica.watches.history().changes_of(&query, caller, replica.tree());
             let deliveries = run
-                .replay(&Question::Changes { query: query.clone(), since: None, skips_ephemeral: false }, caller)
+                .replay(
+                    &Question::Changes { query: query.clone(), since: None, needed: crate::NeededChanges::All },
+                    caller,
+                )
                 .unwrap();
             let found = match &deliveries[..] {
                 [Delivery::Reply { response: Ok(Reply::History(page)), .. }] => Ok((&page.changes, page.since)),
