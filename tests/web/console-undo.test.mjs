@@ -268,6 +268,26 @@ test("a znode whose owners were replaced goes to nobody else", async (t) => {
   assert.deepEqual((await client.send("GET", "tree/team/key?with=acl")).znodes[0].acl, owner);
 });
 
+test("an undo from the log gives nothing to a user who came and left", async (t) => {
+  const { server, ann } = await startShop(t, "--history-bytes=1MiB");
+  const client = new Client(server.http, ann);
+  const owner = [{ scheme: "jwt", id: "local/ann", perms: "cdrwa" }];
+  const setAcl = (path, acl) => client.send("PUT", `acls${path}`, { acl });
+  await client.put({ "/team/dir/key": "secret" });
+  await client.put({ "/team/dir/key": "wrong" });
+  const shared = [...owner, { scheme: "jwt", id: "local/dave", perms: "r" }];
+  for (const path of ["/team/dir", "/team/dir/key"]) await setAcl(path, shared);
+  await client.delete("/team/dir/key");
+  await setAcl("/team/dir", owner);
+  for (let write = 0; write < 8; write++) await client.put({ "/noise": "x".repeat(500_000) });
+  const page = await openConsole(t, server.http, "#/tree/team/dir?tab=history");
+  await signIn(page, ann);
+  await button(page, "Search the log for older changes").click();
+  await undoAllButtons(transactionWith(page, "1 changed")).click();
+  await confirm(page, 1, 0, 0);
+  assert.deepEqual((await client.send("GET", "tree/team/dir/key?with=acl")).znodes[0].acl, owner);
+});
+
 test("a filter finds a mistake among heartbeats, and the log has it when the memory does not", async (t) => {
   const { server, ann, bob } = await startShop(t, "--history-bytes=1MiB");
   const [anns, bobs] = [ann, bob].map((token) => new Client(server.http, token));
@@ -343,7 +363,7 @@ test("a private value does not go back into a znode that was created again as an
   const page = await openConsole(t, server.http, "#/tree/key?tab=history");
   await signIn(page, ann);
   await undoAllButtons(transactionWith(page, "1 deleted")).click();
-  await shows(page, "/key was private then, and others could read it now");
+  await shows(page, "/key was private then or later, and others could read it now");
   assert.equal(await client.get("/key"), "default");
 });
 

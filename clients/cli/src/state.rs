@@ -72,13 +72,26 @@ impl<'a> State<'a> {
             };
             return Ok(reads.await?.results.into_iter().map(acl_of).collect());
         }
-        // Each ancestor would take a pass over the log, and callers have a safe choice for an unknown ACL.
-        let state = if let State::Past(point) = self { State::Recent(point) } else { self };
         let mut acls = Vec::new();
         for ancestor in ancestors {
-            acls.push(state.znode(&client, ancestor).await?.and_then(|znode| znode.acl));
+            acls.push(self.acl(&client, ancestor).await?);
         }
         Ok(acls)
+    }
+
+    async fn acl(self, client: &Client, path: &str) -> Result<Option<Acl>, Error> {
+        // An ACL that was never changed needs no pass over the log.
+        if let State::Past(point) = self
+            && let Some(now) = State::Present.znode(client, path).await?
+            && now.stat.aversion == 0
+            && point.includes(now.stat.czxid, now.stat.ctime_ms)
+        {
+            return Ok(now.acl);
+        }
+        match self.znode(client, path).await {
+            Err(error) if error.reason() == Reason::TooLarge => Ok(None),
+            znode => Ok(znode?.and_then(|znode| znode.acl)),
+        }
     }
 
     /// The tenant whose znodes the state shows.

@@ -39,8 +39,8 @@ export async function withoutLostAccess(top, earlier, present, changes) {
   const endsOf = (znode) =>
     ofZnode(znode)
       .flatMap((last) => {
-        const acl = lastAcls.get(last);
-        return acl ? [{ acl, stat: last.stat, isSuccessor: last.stat.czxid !== znode.stat.czxid }] : [];
+        const { acl, parentsAcl } = lastAcls.get(last) ?? {};
+        return acl ? [{ acl, parentsAcl, stat: last.stat, isSuccessor: last.stat.czxid !== znode.stat.czxid }] : [];
       })
       .reverse();
 
@@ -51,10 +51,13 @@ export async function withoutLostAccess(top, earlier, present, changes) {
   const znodes = earlier.map((znode) => {
     const { path, stat, acl: then = OPEN } = znode;
     const ends = endsOf(znode);
-    const last = ends.find(({ isSuccessor }) => !isSuccessor) ?? { acl: then, stat };
-    let acl = withOwnChanges(then, last.acl, last.stat.mzxid === stat.mzxid);
-    if (present.has(path)) return { ...znode, acl };
+    const last = ends.find(({ isSuccessor }) => !isSuccessor) ?? { acl: then, parentsAcl: undefined, stat };
+    const hasSameValue = last.stat.mzxid === stat.mzxid;
+    if (present.has(path)) return { ...znode, acl: hasSameValue ? withLastReaders(then, last.acl) : then };
+    let acl = withOwnChanges(then, last.acl, hasSameValue);
     if (hasLostOwners(then, acl, last.acl)) throw noOwnerLeft(path);
+    // The last ACL may name users who came after the earlier state, and have left the parent since.
+    const parentsLast = areSame(acl, last.acl) && !areSame(acl, then) ? last.parentsAcl : undefined;
     for (const end of ends.filter(({ isSuccessor }) => isSuccessor)) {
       const rest = withoutNewcomers(withOwnChanges(acl, end.acl, false), acl);
       if (isOfOwners(end, acl) && !grantsNothing(rest)) acl = rest;
@@ -63,11 +66,13 @@ export async function withoutLostAccess(top, earlier, present, changes) {
     const isProtected = ["/", ...lineageOf(parentOf(path))].some((above) => protects(after.get(above)));
     const parentNow = after.get(parentOf(path));
     const own = acl;
-    if (parent?.acl && isAfter(present.get(parent.path)?.czxid, stat)) {
-      const [left, former] = afterDeletedParents(acl, parent.acl, endsOf(parent));
-      acl = underNewParent(left, former, parentNow, isProtected);
-    } else {
-      acl = withParentsChanges(acl, parent?.acl, parentNow, isProtected);
+    for (const before of [parentsLast, parent?.acl]) {
+      if (parent && before && isAfter(present.get(parent.path)?.czxid, stat)) {
+        const [left, former] = afterDeletedParents(acl, before, endsOf(parent));
+        acl = underNewParent(left, former, parentNow, isProtected);
+      } else {
+        acl = withParentsChanges(acl, before, parentNow, isProtected);
+      }
     }
     if (hasLostOwners(own, acl, parentNow ?? [])) throw noOwnerLeft(path);
     after.set(path, acl);
@@ -121,16 +126,22 @@ const noOwnerLeft = (/** @type {string} */ path) =>
       "To give the znode back to them anyway, use quorate undo --keep-owners.",
   );
 
-/** Reads the ACLs with which znodes were deleted. @param {string} top @param {Api.PastChange[]} deletions */
+/**
+ * Reads the ACLs with which znodes were deleted, and those of their parents at that time.
+ * @param {string} top @param {Api.PastChange[]} deletions
+ */
 async function aclsBefore(top, deletions) {
-  /** @type {Map<Api.PastChange, Entries | undefined>} */
+  /** @type {Map<Api.PastChange, { acl?: Entries, parentsAcl?: Entries }>} */
   const acls = new Map();
   const readAlone = async (/** @type {Api.PastChange} */ deletion) => {
-    const query = { with: "acl", depth: 0, at: String(BigInt(deletion.zxid) - 1n), from_disk: true };
-    const tree = await getTree(deletion.path ?? "/", query).catch(ignore("NO_AUTH", "NO_NODE"));
-    acls.set(deletion, tree?.znodes[0]?.acl);
+    const { path = "/", zxid } = deletion;
+    // The history of an ancestor can be shorter, because it may include that of tenants.
+    const parentsAcl = await aclBefore(parentOf(path), zxid).catch(ignore("COMPACTED"));
+    acls.set(deletion, { acl: await aclBefore(path, zxid), parentsAcl });
   };
-  for (const deletion of deletions.filter(({ path = "/" }) => !isWithin(path, top))) await readAlone(deletion);
+  for (const deletion of deletions.filter(({ path = "/" }) => !isWithin(parentOf(path), top))) {
+    await readAlone(deletion);
+  }
   let wanted = deletions.filter((deletion) => !acls.has(deletion));
   // One state mostly has all of them. After each state that has only one, twice as many as before are read alone.
   let alone = 0;
@@ -141,7 +152,8 @@ async function aclsBefore(top, deletions) {
     for (const deletion of wanted) {
       const then = byPath.get(deletion.path ?? "/");
       const isSame = then?.stat.czxid === deletion.stat.czxid && then.stat.aversion === deletion.stat.aversion;
-      if (isSame || BigInt(deletion.zxid) === first) acls.set(deletion, then?.acl);
+      const parentsAcl = byPath.get(parentOf(deletion.path ?? "/"))?.acl;
+      if (isSame || BigInt(deletion.zxid) === first) acls.set(deletion, { acl: then?.acl, parentsAcl });
     }
     const rest = wanted.filter((deletion) => !acls.has(deletion));
     alone = wanted.length - rest.length > 1 ? 0 : 2 * alone + 1;
@@ -149,6 +161,13 @@ async function aclsBefore(top, deletions) {
     wanted = rest.slice(alone);
   }
   return acls;
+}
+
+/** @param {string} path @param {string} zxid */
+async function aclBefore(path, zxid) {
+  const query = { with: "acl", depth: 0, at: String(BigInt(zxid) - 1n), from_disk: true };
+  const tree = await getTree(path, query).catch(ignore("NO_AUTH", "NO_NODE"));
+  return tree?.znodes[0]?.acl;
 }
 
 /**
@@ -183,6 +202,15 @@ function sharesAnOwner(earlier, other) {
       ({ scheme, id }) => old.scheme === "world" || scheme === "world" || (scheme === old.scheme && id === old.id),
     ),
   );
+}
+
+/**
+ * For a znode that was created again. It keeps its present ACL, which has to suit the readers of the earlier value.
+ * @param {Entries} then @param {Entries} last
+ */
+function withLastReaders(then, last) {
+  if (beyond(then, last).length === 0 || !isPrivate(last)) return then;
+  return [...withCallersIdentities(grantsOf(last)), ...then.filter(({ scheme }) => scheme === "subtree")];
 }
 
 /**

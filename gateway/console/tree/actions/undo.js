@@ -112,7 +112,9 @@ async function planUndo(top, at, withLater) {
   const exposed =
     pairs.find(({ before, after }) => before && losesProtection(before, after, at)) ??
     changed.find(({ before, after }) => before && exposes(before, after, at));
-  if (exposed) throw new Error(`${exposed.path} was private then, and others could read it now: change its ACL first`);
+  if (exposed) {
+    throw new Error(`${exposed.path} was private then or later, and others could read it now: change its ACL first`);
+  }
   const creation = await planCreations(created.map(({ after }) => after));
   const { operations: creates, warning } = await withCounters(creation.operations, wanted);
   /** @type {Api.Operation[]} */
@@ -230,13 +232,10 @@ function exposes(present, { acl: then = OPEN }, at) {
 async function withAncestors(top, at, subtree, needed, present, changes, { places, missing }) {
   if (needed.length === 0) return { wanted: [], narrowed: [] };
   const nearest = present.has(top) ? top : parentOf(missing[0] ?? top);
-  // The other ancestors tell whether the top was in a protected subtree. That is not worth a pass over the log.
+  // The ancestors that still exist tell whether the top was in a protected subtree.
   const ancestors = [];
   for (const path of top === "/" ? [] : ["/", ...lineageOf(parentOf(top))]) {
-    const from_disk = missing.includes(path) || path === nearest;
-    const reading = getTree(path, { with: "data,acl", for_copy: true, depth: 0, at: String(at), from_disk });
-    const tree = await (missing.includes(path) ? reading : reading.catch(ignore("NO_AUTH", "COMPACTED", "TOO_LARGE")));
-    ancestors.push(...(tree?.znodes ?? []));
+    ancestors.push(...(await ancestorAt(path, at, missing.includes(path))));
   }
   const paths = new Set(["/", ...needed.flatMap(({ path }) => lineageOf(path))]);
   const earlier = [...ancestors, ...subtree.values()].filter(({ path }) => paths.has(path));
@@ -248,6 +247,20 @@ async function withAncestors(top, at, subtree, needed, present, changes, { place
   const { znodes, narrowed } = await withoutLostAccess(top, earlier, existing, changes.concat(ofNewParent));
   const copies = await portable(znodes, { keepsInDoubt: true });
   return { wanted: copies.filter(({ path }) => isWithin(path, top) || missing.includes(path)), narrowed };
+}
+
+/**
+ * Returns the earlier znode. If it still exists, only its ACL counts, and the result is empty if that is unknown.
+ * @param {string} path @param {bigint} at @param {boolean} isMissing
+ */
+async function ancestorAt(path, at, isMissing) {
+  const query = { with: "data,acl", for_copy: true, depth: 0 };
+  const readEarlier = () => getTree(path, { ...query, at: String(at), from_disk: true });
+  if (isMissing) return (await readEarlier()).znodes;
+  // An ACL that was never changed needs no pass over the log.
+  const now = (await getTree(path, query).catch(ignore("NO_AUTH")))?.znodes[0];
+  if (now?.stat.aversion === 0 && BigInt(now.stat.czxid) <= at) return [now];
+  return (await readEarlier().catch(ignore("NO_AUTH", "COMPACTED", "TOO_LARGE")))?.znodes ?? [];
 }
 
 /**

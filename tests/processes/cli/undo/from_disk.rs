@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, stream};
-use quorate_client::{Client, CreateMode, NeededChanges, PointInTime, Reason};
+use quorate_client::{Acl, Client, CreateMode, NeededChanges, PointInTime, Reason};
 use quorate_tests::harness::{Ensemble, EnsembleOptions, Server, WAIT_MAX, wait};
 
 use super::{AuthFiles, Cli, Shop, Terminal, check, content, parse_zxid, read};
@@ -164,6 +164,44 @@ async fn backup_serves_an_undo_that_no_log_reaches_and_warns_of_lost_access() {
         write_megabytes(it, 4).await;
     }
     check(it.run("undo /app --backup saved --yes"), 0, "access that was taken away since may come back");
+}
+
+#[tokio::test]
+async fn znode_without_an_acl_of_its_own_comes_back_into_a_later_protection() {
+    let Shop { ann, bob, .. } = &Shop::start_with(&format!("{SMALL} --log-retention 1h"));
+    ann.all_ok(&["create /team", "setAcl /team jwt:local/ann:cdrwa", "create /team/key secret"]);
+    let start = ann.last_zxid();
+    ann.all_ok(&["delete /team/key", "protect /team"]);
+    write_megabytes(ann, 2).await;
+    for top in ["/team", "/team/key"] {
+        check(ann.run(&format!("undo {top} --at {start} --yes")), 0, "reading the server's log");
+        check(bob.run("get /team/key"), 5, "");
+        ann.ok("delete /team/key");
+    }
+}
+
+#[tokio::test]
+async fn each_acl_in_the_log_is_read_except_beside_a_backup() {
+    let Shop { operator, .. } = &Shop::start_with(&format!("{SMALL} --log-retention 1h"));
+    let client = client_of(operator);
+    let own: Acl = "jwt:local/olga:cdrwa".parse().unwrap();
+    let paths = Vec::from_iter((0..100).map(|number| format!("/app/{number}")));
+    operator.ok("create /app");
+    for path in &paths {
+        client.create(path, "secret").await.unwrap();
+    }
+    operator.ok("backup saved");
+    let start = operator.last_zxid();
+    for path in &paths {
+        client.set_acl(path, own.clone()).await.unwrap();
+        client.delete(path).await.unwrap();
+    }
+    write_megabytes(operator, 2).await;
+    check(operator.run("undo /app --backup saved --dry-run"), 0, "not all later ACLs are known");
+    check(operator.run(&format!("undo /app --at {start} --yes")), 0, "100 created");
+    for path in &paths {
+        assert_eq!(client.acl(path).await.unwrap().acl, own, "{path}");
+    }
 }
 
 #[tokio::test]

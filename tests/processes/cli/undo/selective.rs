@@ -387,6 +387,49 @@ fn earlier_value_goes_to_no_later_reader_and_keeps_an_owner() {
     }
 }
 
+#[test]
+fn user_who_came_after_the_earlier_state_and_has_left_gets_nothing_back() {
+    let Shop { ann, .. } = &Shop::start();
+    let own = "jwt:local/ann:cdrwa";
+    let cases = [
+        format!("protect TOP {own},jwt:local/dave:r; deleteall TOP/dir --yes; access remove TOP jwt:local/dave"),
+        format!("protect TOP {own},jwt:local/dave:r; delete TOP/dir/key; access remove TOP jwt:local/dave"),
+    ];
+    for (number, (later, undone)) in cases.iter().flat_map(|it| [(it, ""), (it, "/dir"), (it, "/dir/key")]).enumerate()
+    {
+        let top = format!("/{number}");
+        ann.ok(&format!("put {top}/dir/key secret"));
+        let start = ann.last_zxid();
+        ann.all_ok(&Vec::from_iter(later.replace("TOP", &top).split("; ")));
+        ann.ok(&format!("undo {top}{undone} --at {start} --yes"));
+        for path in ["dir", "dir/key"] {
+            assert_eq!(ann.ok(&format!("getAcl {top}/{path}")).trim(), own, "{path} after {later}, for {undone}");
+        }
+    }
+}
+
+#[test]
+fn value_goes_back_into_a_new_znode_unless_it_was_hidden_from_its_readers() {
+    let Shop { server, files, ann, .. } = &Shop::start();
+    let admin = &Terminal::with_token(server, files, "tom --tenant shop --scope znode:read,znode:write,tenant:admin");
+    let own = "jwt:local/ann:cdrwa";
+    let open = "world:anyone:cdrwa";
+    let cases = [
+        (own, "set KEY other; setAcl KEY role:local/team:cdrwa".to_owned(), 0),
+        (own, "protect KEY".to_owned(), 0),
+        (open, format!("set KEY other; setAcl KEY {own}"), 0),
+        (open, format!("setAcl KEY {own}"), 1),
+    ];
+    for (number, (acl, later, status)) in cases.into_iter().enumerate() {
+        let key = format!("/{number}");
+        ann.ok(&format!("create {key} good {acl}"));
+        let undo = format!("undo {key} --at {} --yes", ann.last_zxid());
+        ann.all_ok(&Vec::from_iter(later.replace("KEY", &key).split("; ")));
+        ann.all_ok(&[&format!("delete {key}"), &format!("create {key} new {acl}")]);
+        check(admin.run(&undo), status, if status == 0 { "1 updated" } else { "was private at that point or later" });
+    }
+}
+
 #[tokio::test]
 async fn each_znode_gets_the_acl_that_was_set_just_before_its_deletion() {
     let Shop { server, ann, .. } = &Shop::start();

@@ -54,8 +54,8 @@ pub(super) fn check_privacy(plan: &Plan<'_>, earlier: &Earlier, present: &Presen
         // Without a point, the next run would take the change of the ACL for the last one.
         let point = if earlier.is_partial { String::new() } else { format!(" with --at {}", hex(earlier.zxid)) };
         Err(Failure::Other(format!(
-            "{} was {then} at that point, and its present ACL would show the earlier content to others; use `quorate \
-             {remedy}` on it, and then repeat this command{point}",
+            "{} was {then} at that point or later, and its present ACL would show the earlier content to others; use \
+             `quorate {remedy}` on it, and then repeat this command{point}",
             escape_line(path),
         )))
     };

@@ -149,7 +149,7 @@ impl Earlier {
             _ => Vec::new(),
         };
         znodes.extend(wanted);
-        let last_acls = match LastAcls::read(&znodes, &self.changes, client, top, present).await {
+        let last_acls = match LastAcls::read(&znodes, state, &self.changes, client, top, present).await {
             Err(_) if matches!(state, State::Offline(_)) => LastAcls::default(),
             last_acls => last_acls?,
         };
@@ -162,7 +162,7 @@ impl Earlier {
         self.narrowed = lost_access.take_away(&mut znodes, &past.parents, present)?;
 
         let highest = znodes.first().map_or(top, |znode| &znode.path);
-        // These znodes return to their own place, so in doubt it does no harm to spell out the open ACL.
+        // Below an ancestor that the caller may not read, an open znode may have been opened on purpose.
         let may_protect = |acl: &Option<Acl>| acl.as_ref().is_none_or(Acl::is_for_subtree);
         let was_protected = state.acls_above(client, highest).await?.iter().any(may_protect)
             || past.znodes.values().any(|znode| may_protect(&znode.acl));

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_client::{Acl, Client, Error, PointInTime, TreeNode};
+use quorate_client::{Acl, Client, Error, PointInTime, Reason, TreeNode};
 
 use super::changes::{Changes, PastChange};
 use super::past_znodes::PastZnodes;
@@ -14,21 +14,32 @@ use crate::state::State;
 /// The number of deletions at one path whose ACLs are read. Each can take a pass over the log.
 const DELETIONS_MAX: usize = 10;
 
+/// An undo from a backup has to end soon, whatever is in the servers' logs. So it makes at most so many passes for ACLs.
+const BACKUP_PASSES_MAX: usize = 10;
+
 /// A request takes about as long as this many further znodes in its reply.
 const ZNODES_PER_REQUEST: usize = 30;
 
 #[derive(Default)]
 pub(super) struct LastAcls {
     /// Oldest first.
-    by_path: BTreeMap<String, Vec<(PastChange, Acl)>>,
+    by_path: BTreeMap<String, Vec<Deletion>>,
     pub(super) is_complete: bool,
 }
 
+pub(super) struct Deletion {
+    pub(super) change: PastChange,
+    pub(super) acl: Acl,
+    /// From a time at which the znode had that ACL.
+    pub(super) parents_acl: Option<Acl>,
+}
+
 impl LastAcls {
-    /// Reads those that may have taken access to the earlier `znodes` away: their own, those of znodes that were created
-    /// again at their paths, and those of their former parents.
+    /// Reads those that may have taken access to the `znodes` of the `state` away: their own, those of znodes that were
+    /// created again at their paths, and those of their former parents.
     pub(super) async fn read(
         znodes: &[TreeNode],
+        state: State<'_>,
         changes: &Changes,
         client: &Client,
         top: &str,
@@ -51,58 +62,88 @@ impl LastAcls {
             }
         }
 
-        let mut by_path: BTreeMap<String, Vec<_>> = BTreeMap::new();
+        let mut passes_left = if matches!(state, State::Offline(_)) { BACKUP_PASSES_MAX } else { usize::MAX };
+        let mut last_acls = LastAcls { by_path: BTreeMap::new(), is_complete: true };
         for _ in 0..DELETIONS_MAX {
             let mut oldest = BTreeMap::new();
             for (path, deletions) in &mut wanted {
                 oldest.extend(deletions.pop_first().map(|(_, last)| (*path, last)));
             }
-            for znode in znodes_before(&oldest, client, top).await? {
-                if let (Some(last), Some(acl)) = (oldest.get(znode.path.as_str()), znode.acl) {
-                    by_path.entry(znode.path).or_default().push((*last, acl));
-                }
+            let mut unread = oldest.clone();
+            let mut found = znodes_before(&mut unread, &mut passes_left, client, top).await?;
+            last_acls.is_complete &= unread.is_empty();
+            for (path, change) in oldest.into_iter().filter(|(path, _)| !unread.contains_key(path)) {
+                let deleted = found.znodes.remove(path).filter(|znode| znode.stat.czxid == change.stat.czxid);
+                let Some(acl) = deleted.and_then(|znode| znode.acl) else { continue };
+                let parents_acl = match found.parents.remove(path) {
+                    Some(parent) => Some(parent.acl),
+                    None => parents_acl_before(path, &change, client, present).await?,
+                };
+                last_acls.by_path.entry(path.to_owned()).or_default().push(Deletion { change, acl, parents_acl });
             }
         }
-        Ok(LastAcls { by_path, is_complete: wanted.values().all(BTreeMap::is_empty) })
+        last_acls.is_complete &= wanted.values().all(BTreeMap::is_empty);
+        Ok(last_acls)
     }
 
-    /// The deletions at a path with their ACLs, oldest first.
-    pub(super) fn at(&self, path: &str) -> impl Iterator<Item = &(PastChange, Acl)> {
+    /// The deletions at a path, oldest first.
+    pub(super) fn at(&self, path: &str) -> impl Iterator<Item = &Deletion> {
         self.by_path.get(path).into_iter().flatten()
     }
 }
 
-/// Leaves out the znodes that the caller may not read.
+/// Removes the deletions from `unread` that it has looked at. Finds no znode that the caller may not read.
 ///
 /// One state of the subtree mostly has them all. But if each ACL was changed just before its deletion, a state serves
 /// only a few znodes. After each such read, twice as many znodes as before are therefore read alone. That is only for
 /// the history in memory: on disk, one znode takes as long as the subtree.
 async fn znodes_before(
-    deletions: &BTreeMap<&str, PastChange>,
+    unread: &mut BTreeMap<&str, PastChange>,
+    passes_left: &mut usize,
     client: &Client,
     top: &str,
-) -> Result<Vec<TreeNode>, Error> {
-    let before = |deletion: &PastChange| PointInTime::Zxid(deletion.zxid - 1);
-    let mut unread = deletions.clone();
-    let mut znodes = Vec::new();
-    for (ancestor, deletion) in Vec::from_iter(unread.extract_if(.., |path, _| path.len() < top.len())) {
-        znodes.extend(State::Past(before(&deletion)).znode(client, ancestor).await?);
-    }
+) -> Result<PastZnodes, Error> {
     let mut found = PastZnodes::default();
+    for (ancestor, deletion) in Vec::from_iter(unread.extract_if(.., |path, _| path.len() < top.len())) {
+        let znode = State::Past(before(&deletion)).znode(client, ancestor).await?;
+        found.znodes.extend(znode.map(|znode| (znode.path.clone(), znode)));
+    }
     let mut alone = 0;
-    while !unread.is_empty() {
+    while let Some(first) = unread.values().min_by_key(|deletion| deletion.zxid) {
+        let in_memory = client.stream_tree(top).depth_max(0).at(before(first)).await;
+        let is_on_disk = in_memory.is_err_and(|error| error.reason() == Reason::Compacted);
+        if is_on_disk {
+            let Some(left) = passes_left.checked_sub(1) else { break };
+            *passes_left = left;
+        }
         let unread_before = unread.len();
-        found.read_before_first(client, top, &mut unread).await?;
+        found.read_before_first(client, top, unread).await?;
         let served = unread_before - unread.len();
-        alone = if served * ZNODES_PER_REQUEST < unread.len() { 2 * alone + 1 } else { 0 };
+        alone = if served * ZNODES_PER_REQUEST < unread.len() { unread.len().min(2 * alone + 1) } else { 0 };
         for (path, deletion) in Vec::from_iter(unread.iter().take(alone).map(|(path, deletion)| (*path, *deletion))) {
             let Some(znode) = State::Recent(before(&deletion)).znode(client, path).await? else { break };
             unread.remove(path);
+            // The znode may have been found as an ancestor, in an earlier state.
+            found.parents.remove(path);
             found.znodes.insert(znode.path.clone(), znode);
         }
     }
-    let is_deleted_one =
-        |znode: &TreeNode| deletions.get(&*znode.path).is_some_and(|it| it.stat.czxid == znode.stat.czxid);
-    znodes.extend(found.znodes.into_values().filter(is_deleted_one));
-    Ok(znodes)
+    Ok(found)
+}
+
+async fn parents_acl_before(
+    path: &str,
+    deletion: &PastChange,
+    client: &Client,
+    present: &Present,
+) -> Result<Option<Acl>, Error> {
+    let parent = parent_of(path).unwrap_or("/");
+    if present.stat(parent).is_some_and(|now| now.aversion == 0 && now.czxid < deletion.stat.czxid) {
+        return Ok(present.acl(parent).cloned());
+    }
+    Ok(State::Past(before(deletion)).znode(client, parent).await?.and_then(|parent| parent.acl))
+}
+
+fn before(deletion: &PastChange) -> PointInTime {
+    PointInTime::Zxid(deletion.zxid - 1)
 }

@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_client::{Acl, AclEntry, Identity, Perms, Stat, TreeNode};
 
-use super::last_acls::LastAcls;
+use super::last_acls::{Deletion, LastAcls};
 use super::past_znodes::Parent;
 use crate::acl_entries::{beyond, for_descendants, is_personal, is_stricter, names};
 use crate::commands::apply::present::Present;
@@ -45,42 +45,61 @@ impl<'a> LostAccess<'a> {
         let mut narrowed = BTreeSet::new();
         for znode in znodes {
             let Some(then) = znode.acl.clone() else { continue };
-            let own = self.last.at(&znode.path).find(|(deletion, _)| deletion.stat.czxid == znode.stat.czxid);
-            let mut acl = match own {
-                Some((deletion, last)) => self.with_own_changes(&then, last, deletion.stat.mzxid == znode.stat.mzxid),
-                None => then.clone(),
-            };
-            if !present.znodes.contains_key(&znode.path) {
-                if let Some((_, last)) = own {
-                    acl = self.with_an_owner(acl, &then, last).ok_or_else(|| no_owner_left(znode))?;
+            let own = self.last.at(&znode.path).find(|deletion| deletion.change.stat.czxid == znode.stat.czxid);
+            let has_same_value = own.is_some_and(|own| own.change.stat.mzxid == znode.stat.mzxid);
+            if present.znodes.contains_key(&znode.path) {
+                if has_same_value && let Some(own) = own {
+                    znode.acl = Some(self.with_last_readers(then, &own.acl));
                 }
-                let as_parent = Parent { stat: znode.stat, acl: acl.clone() };
-                acl = self.after_successors(acl, znode);
-                let parent = parent_of(&znode.path).unwrap_or("/");
-                let acl_after = |path: &str| coming.get(path).map(|(_, acl)| acl).or_else(|| present.acl(path));
-                if let (Some(before), Some(after)) = (parents.get(&znode.path), acl_after(parent)) {
-                    let coming_parent = coming.get(parent).map(|(parent, _)| parent);
-                    if coming_parent.is_some_and(|it| it.is_older_than(before) && is_stricter(&it.acl, &before.acl)) {
-                        return Err(parent_is_older(znode, parent));
-                    }
-                    let is_protected = lineage_of(parent).filter_map(acl_after).any(Acl::is_for_subtree);
-                    let stat = coming_parent.map(|it| &it.stat).or_else(|| present.stat(parent));
-                    let rest = if stat.is_some_and(|stat| stat.czxid != before.stat.czxid) {
-                        let (acl, former) = self.after_deleted_parents(acl.clone(), znode, &before.acl);
-                        self.under_new_parent(acl, former, after, is_protected)
+                continue;
+            }
+            let mut acl = then.clone();
+            if let Some(own) = own {
+                let rest = self.with_own_changes(&then, &own.acl, has_same_value);
+                acl = self.with_an_owner(rest, &then, &own.acl).ok_or_else(|| no_owner_left(znode))?;
+            }
+            // The last ACL may name users who came after the earlier state, and have left the parent since.
+            let parents_last = own.filter(|own| acl == own.acl && acl != then).and_then(|own| own.parents_acl.as_ref());
+            let as_parent = Parent { stat: znode.stat, acl: acl.clone() };
+            acl = self.after_successors(acl, znode);
+            let parent = parent_of(&znode.path).unwrap_or("/");
+            let acl_after = |path: &str| coming.get(path).map(|(_, acl)| acl).or_else(|| present.acl(path));
+            if let (Some(before), Some(after)) = (parents.get(&znode.path), acl_after(parent)) {
+                let coming_parent = coming.get(parent).map(|(parent, _)| parent);
+                if coming_parent.is_some_and(|it| it.is_older_than(before) && is_stricter(&it.acl, &before.acl)) {
+                    return Err(parent_is_older(znode, parent));
+                }
+                let is_protected = lineage_of(parent).filter_map(acl_after).any(Acl::is_for_subtree);
+                let stat = coming_parent.map(|it| &it.stat).or_else(|| present.stat(parent));
+                let is_new_parent = stat.is_some_and(|stat| stat.czxid != before.stat.czxid);
+                let mut rest = acl.clone();
+                for earlier in parents_last.into_iter().chain([&before.acl]) {
+                    rest = if is_new_parent {
+                        let (rest, former) = self.after_deleted_parents(rest, znode, earlier);
+                        self.under_new_parent(rest, former, after, is_protected)
                     } else {
-                        self.with_parents_changes(acl.clone(), &before.acl, after, is_protected)
+                        self.with_parents_changes(rest, earlier, after, is_protected)
                     };
-                    acl = self.with_an_owner(rest, &acl, after).ok_or_else(|| no_owner_left(znode))?;
                 }
-                coming.insert(znode.path.clone(), (as_parent, acl.clone()));
-                if acl != then {
-                    narrowed.insert(znode.path.clone());
-                }
+                acl = self.with_an_owner(rest, &acl, after).ok_or_else(|| no_owner_left(znode))?;
+            }
+            coming.insert(znode.path.clone(), (as_parent, acl.clone()));
+            if acl != then {
+                narrowed.insert(znode.path.clone());
             }
             znode.acl = Some(acl);
         }
         Ok(narrowed)
+    }
+
+    /// For a znode that was created again. It keeps its present ACL, which has to suit the readers of the earlier value.
+    fn with_last_readers(&self, then: Acl, last: &Acl) -> Acl {
+        if !is_stricter(last, &then) || grants_all(last, Perms::READ) {
+            return then;
+        }
+        let mut acl = self.with_callers_identities(&for_descendants(last));
+        acl.0.extend(then.0.into_iter().filter(|entry| entry.scheme == "subtree"));
+        acl
     }
 
     /// `last` is the ACL with which the znode was deleted. Its new readers must not get an earlier value.
@@ -101,8 +120,8 @@ impl<'a> LostAccess<'a> {
 
     /// Takes away what the later znodes at the same path did not grant.
     fn after_successors(&self, mut acl: Acl, znode: &TreeNode) -> Acl {
-        for (deletion, successor) in self.last.at(&znode.path) {
-            if deletion.stat.czxid > znode.stat.czxid && is_of_owners(successor, &deletion.stat, &acl) {
+        for Deletion { change, acl: successor, .. } in self.last.at(&znode.path) {
+            if change.stat.czxid > znode.stat.czxid && is_of_owners(successor, &change.stat, &acl) {
                 let rest = without_newcomers(&self.with_own_changes(&acl, successor, false), &acl);
                 if !grants_nothing(&rest) {
                     acl = rest;
@@ -116,10 +135,10 @@ impl<'a> LostAccess<'a> {
     /// to compare the next parent with: the last one that has taken access away. So a grant for a while is no loss.
     fn after_deleted_parents(&self, mut acl: Acl, znode: &TreeNode, mut former: &'a Acl) -> (Acl, &'a Acl) {
         let parent = parent_of(&znode.path).unwrap_or("/");
-        for (deletion, after) in self.last.at(parent).filter(|(deletion, _)| deletion.zxid > znode.stat.czxid) {
-            let rest = if deletion.stat.czxid <= znode.stat.czxid {
+        for Deletion { change, acl: after, .. } in self.last.at(parent).filter(|it| it.change.zxid > znode.stat.czxid) {
+            let rest = if change.stat.czxid <= znode.stat.czxid {
                 Some(self.with_parents_changes(acl.clone(), former, after, after.is_for_subtree()))
-            } else if is_of_owners(after, &deletion.stat, former) {
+            } else if is_of_owners(after, &change.stat, former) {
                 Some(self.under_new_parent(acl.clone(), former, after, false)).filter(|rest| !grants_nothing(rest))
             } else {
                 None
