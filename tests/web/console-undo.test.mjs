@@ -288,6 +288,23 @@ test("an undo from the log gives nothing to a user who came and left", async (t)
   assert.deepEqual((await client.send("GET", "tree/team/dir/key?with=acl")).znodes[0].acl, owner);
 });
 
+test("a znode whose handover was taken back returns to its owner", async (t) => {
+  const { server, mint } = await startShop(t);
+  const admin = mint("tom", "znode:read,znode:write,tenant:admin", "--tenant", "shop");
+  const client = new Client(server.http, admin);
+  const [anns, daves] = ["ann", "dave"].map((name) => [{ scheme: "jwt", id: `local/${name}`, perms: "cdrwa" }]);
+  await client.multi(["/team", "/team/key"].map((path) => ({ op: "create", path, data: "secret", acl: anns })));
+  await client.put({ "/team": "wrong" });
+  for (const path of ["/team", "/team/key"]) await client.send("PUT", `acls${path}`, { acl: daves });
+  await client.delete("/team/key");
+  await client.send("PUT", "acls/team", { acl: anns });
+  const page = await openConsole(t, server.http, "#/tree/team?tab=history");
+  await signIn(page, admin);
+  await undoAllButtons(transactionWith(page, "1 changed")).click();
+  await confirm(page, 1, 1, 0);
+  assert.deepEqual((await client.send("GET", "tree/team/key?with=acl")).znodes[0].acl, anns);
+});
+
 test("a filter finds a mistake among heartbeats, and the log has it when the memory does not", async (t) => {
   const { server, ann, bob } = await startShop(t, "--history-bytes=1MiB");
   const [anns, bobs] = [ann, bob].map((token) => new Client(server.http, token));

@@ -1,7 +1,8 @@
 // Keeps an undo from giving anybody access that they have lost, by the rules of `quorate undo`. A deleted znode has
 // missed the changes of its own ACL before its deletion, and those of its parent's ACL. A znode or a parent that was
 // created again counts only if it shares an owner with the earlier one, or is in a protected subtree. Nobody gains
-// access in this way, unless the znode had its parent's ACL in a protected subtree, or was open to all.
+// access in this way, unless the znode had its parent's ACL in a protected subtree, was open to all, or was handed
+// over to them.
 
 import { account } from "../../account/account.js";
 import { ignore } from "../../api/request.js";
@@ -54,27 +55,38 @@ export async function withoutLostAccess(top, earlier, present, changes) {
     const last = ends.find(({ isSuccessor }) => !isSuccessor) ?? { acl: then, parentsAcl: undefined, stat };
     const hasSameValue = last.stat.mzxid === stat.mzxid;
     if (present.has(path)) return { ...znode, acl: hasSameValue ? withLastReaders(then, last.acl) : then };
-    let acl = withOwnChanges(then, last.acl, hasSameValue);
-    if (hasLostOwners(then, acl, last.acl)) throw noOwnerLeft(path);
-    // The last ACL may name users who came after the earlier state, and have left the parent since.
-    const parentsLast = areSame(acl, last.acl) && !areSame(acl, then) ? last.parentsAcl : undefined;
-    for (const end of ends.filter(({ isSuccessor }) => isSuccessor)) {
-      const rest = withoutNewcomers(withOwnChanges(acl, end.acl, false), acl);
-      if (isOfOwners(end, acl) && !grantsNothing(rest)) acl = rest;
-    }
     const parent = byPath.get(parentOf(path));
     const isProtected = ["/", ...lineageOf(parentOf(path))].some((above) => protects(after.get(above)));
     const parentNow = after.get(parentOf(path));
-    const own = acl;
-    for (const before of [parentsLast, parent?.acl]) {
-      if (parent && before && isAfter(present.get(parent.path)?.czxid, stat)) {
-        const [left, former] = afterDeletedParents(acl, before, endsOf(parent));
-        acl = underNewParent(left, former, parentNow, isProtected);
-      } else {
-        acl = withParentsChanges(acl, before, parentNow, isProtected);
+    /** Takes away what the parent has lost. @param {Entries} acl @param {Entries | undefined} before */
+    const afterParents = (acl, before) => {
+      if (!parent || !before || !isAfter(present.get(parent.path)?.czxid, stat)) {
+        return withParentsChanges(acl, before, parentNow, isProtected);
       }
+      const [left, former] = afterDeletedParents(acl, before, endsOf(parent));
+      return underNewParent(left, former, parentNow, isProtected);
+    };
+    let acl = withOwnChanges(then, last.acl);
+    const wasClosed = !isPrivate(then) && !areSame(acl, then);
+    const wasHandedOver = hasSameValue && isPrivate(last.acl) && hasLostOwners(then, acl);
+    if (wasClosed || wasHandedOver) {
+      // The last ACL may name users who have left the parent since. If these were all its owners, those of the parent
+      // take their place.
+      acl = afterParents(last.acl, last.parentsAcl);
+      if (hasLostOwners(last.acl, acl)) {
+        acl = withOwnChanges(then, [...acl, ...ownersOf(parentNow ?? [])]);
+        checkOwners(path, then, acl, last.acl);
+      }
+    } else {
+      checkOwners(path, then, acl, last.acl);
     }
-    if (hasLostOwners(own, acl, parentNow ?? [])) throw noOwnerLeft(path);
+    for (const end of ends.filter(({ isSuccessor }) => isSuccessor)) {
+      const rest = withoutNewcomers(withOwnChanges(acl, end.acl), acl);
+      if (isOfOwners(end, acl) && !grantsNothing(rest)) acl = rest;
+    }
+    const own = acl;
+    acl = afterParents(own, parent?.acl);
+    checkOwners(path, own, acl, parentNow ?? []);
     after.set(path, acl);
     if (!areSame(acl, then)) narrowed.push(path);
     return { ...znode, acl };
@@ -113,18 +125,25 @@ const hasAdministrator = (/** @type {Entries} */ acl) => acl.some(({ perms }) =>
 
 const grantsNothing = (/** @type {Entries} */ acl) => grantsOf(acl).length === 0;
 
-/** @param {Entries} acl @param {Entries} rest What is left of it because of the later ACL. @param {Entries} later */
-function hasLostOwners(acl, rest, later) {
-  if (areSame(rest, acl) || areSame(grantsOf(rest), grantsOf(later))) return false;
-  const hadOwners = hasAdministrator(acl.filter(({ scheme }) => scheme !== "world"));
-  return grantsNothing(rest) || (hadOwners && !hasAdministrator(rest));
+/** @param {Entries} acl */
+const ownersOf = (acl) => acl.filter(({ scheme, perms }) => scheme !== "world" && perms.includes("a"));
+
+/** @param {Entries} acl @param {Entries} rest What is left of it. */
+function hasLostOwners(acl, rest) {
+  return !areSame(rest, acl) && (grantsNothing(rest) || (ownersOf(acl).length > 0 && !hasAdministrator(rest)));
 }
 
-const noOwnerLeft = (/** @type {string} */ path) =>
-  new Error(
+/**
+ * @param {string} path @param {Entries} acl @param {Entries} rest What is left of it because of the later ACL.
+ * @param {Entries} later
+ */
+function checkOwners(path, acl, rest, later) {
+  if (!hasLostOwners(acl, rest) || areSame(grantsOf(rest), grantsOf(later))) return;
+  throw new Error(
     `All owners of ${path} have lost their access since, to it or to its parent. ` +
       "To give the znode back to them anyway, use quorate undo --keep-owners.",
   );
+}
 
 /**
  * Reads the ACLs with which znodes were deleted, and those of their parents at that time.
@@ -214,13 +233,13 @@ function withLastReaders(then, last) {
 }
 
 /**
- * The new readers of a znode must not get an earlier value.
- * @param {Entries} then @param {Entries} last The ACL with which the znode was deleted. @param {boolean} hasSameValue
+ * The new readers of a znode must not get a private value.
+ * @param {Entries} then @param {Entries} last The ACL with which the znode was deleted.
  */
-function withOwnChanges(then, last, hasSameValue) {
+function withOwnChanges(then, last) {
   const gainsProtection = protects(last) && !protects(then);
   if (beyond(then, last).length === 0 && !gainsProtection) return then;
-  if (!isPrivate(then) || (hasSameValue && isPrivate(last))) return last;
+  if (!isPrivate(then)) return last;
   const rest = without(then, beyond(then, withCallersIdentities(last)));
   return gainsProtection ? [...rest, ...last.filter(({ scheme }) => scheme === "subtree")] : rest;
 }

@@ -190,15 +190,18 @@ async fn each_acl_in_the_log_is_read_except_beside_a_backup() {
     for path in &paths {
         client.create(path, "secret").await.unwrap();
     }
-    operator.ok("backup saved");
+    operator.all_ok(&["create /app/0-recent", "backup saved"]);
     let start = operator.last_zxid();
     for path in &paths {
         client.set_acl(path, own.clone()).await.unwrap();
         client.delete(path).await.unwrap();
     }
     write_megabytes(operator, 2).await;
-    check(operator.run("undo /app --backup saved --dry-run"), 0, "not all later ACLs are known");
-    check(operator.run(&format!("undo /app --at {start} --yes")), 0, "100 created");
+    operator.all_ok(&["setAcl /app/0-recent jwt:local/olga:cdrwa", "delete /app/0-recent"]);
+    let previewed = operator.run("undo /app --backup saved --dry-run");
+    assert!(previewed.stderr.contains("/app/0-recent"), "its ACL is in memory: {previewed:?}");
+    check(previewed, 0, "not all later ACLs are known");
+    check(operator.run(&format!("undo /app --at {start} --yes")), 0, "101 created");
     for path in &paths {
         assert_eq!(client.acl(path).await.unwrap().acl, own, "{path}");
     }

@@ -409,6 +409,30 @@ fn user_who_came_after_the_earlier_state_and_has_left_gets_nothing_back() {
 }
 
 #[test]
+fn grant_on_the_parent_that_was_taken_back_changes_no_owner_and_no_reader() {
+    let Shop { server, files, .. } = &Shop::start();
+    let admin = &Terminal::with_token(server, files, "tom --tenant shop --scope znode:read,znode:write,tenant:admin");
+    let named = |text: &str| text.replace("ann", "jwt:local/ann:cdrwa").replace('@', "jwt:local/");
+    // The ACL of the znode, later ones of the znode and of its parent, and the one that the znode comes back with.
+    let cases = [
+        ("ann", "@dave:cdrwa", "@dave:cdrwa", "ann"),
+        ("ann", "@dave:cdrwa", "ann", "@dave:cdrwa"),
+        ("ann,@dave:rw,@eve:r", "ann,@dave:rw", "ann,@dave:cdrwa", "ann,@dave:rw"),
+        ("ann,@bob:r", "ann,@dave:r", "ann,@dave:r", "ann"),
+        ("world:anyone:cdrwa", "@dave:cdrwa", "@dave:cdrwa", "ann"),
+    ];
+    for (number, (acl, later, parents_later, expected)) in cases.into_iter().enumerate() {
+        let run = |commands: &str| admin.all_ok(&Vec::from_iter(named(commands).split("; ")));
+        let key = format!("/{number}/key");
+        run(&format!("create /{number} x ann; create {key} secret {acl}"));
+        let start = admin.last_zxid();
+        run(&format!("setAcl {key} {later}; setAcl /{number} {parents_later}; delete {key}; setAcl /{number} ann"));
+        admin.ok(&format!("undo /{number} --at {start} --yes"));
+        assert_eq!(Vec::from_iter(admin.ok(&format!("getAcl {key}")).lines()).join(","), named(expected), "{number}");
+    }
+}
+
+#[test]
 fn value_goes_back_into_a_new_znode_unless_it_was_hidden_from_its_readers() {
     let Shop { server, files, ann, .. } = &Shop::start();
     let admin = &Terminal::with_token(server, files, "tom --tenant shop --scope znode:read,znode:write,tenant:admin");

@@ -92,7 +92,7 @@ impl LastAcls {
     }
 }
 
-/// Removes the deletions from `unread` that it has looked at. Finds no znode that the caller may not read.
+/// Leaves the deletions in `unread` for which no pass was left. Finds no znode that the caller may not read.
 ///
 /// One state of the subtree mostly has them all. But if each ACL was changed just before its deletion, a state serves
 /// only a few znodes. After each such read, twice as many znodes as before are therefore read alone. That is only for
@@ -109,12 +109,15 @@ async fn znodes_before(
         found.znodes.extend(znode.map(|znode| (znode.path.clone(), znode)));
     }
     let mut alone = 0;
-    while let Some(first) = unread.values().min_by_key(|deletion| deletion.zxid) {
-        let in_memory = client.stream_tree(top).depth_max(0).at(before(first)).await;
-        let is_on_disk = in_memory.is_err_and(|error| error.reason() == Reason::Compacted);
-        if is_on_disk {
-            let Some(left) = passes_left.checked_sub(1) else { break };
-            *passes_left = left;
+    let mut skipped = BTreeMap::new();
+    while let Some((&path, &first)) = unread.iter().min_by_key(|(_, deletion)| deletion.zxid) {
+        let in_memory = client.stream_tree(top).depth_max(0).at(before(&first)).await;
+        if in_memory.is_err_and(|error| error.reason() == Reason::Compacted) {
+            if *passes_left == 0 {
+                skipped.extend(unread.remove_entry(path));
+                continue;
+            }
+            *passes_left -= 1;
         }
         let unread_before = unread.len();
         found.read_before_first(client, top, unread).await?;
@@ -128,6 +131,7 @@ async fn znodes_before(
             found.znodes.insert(znode.path.clone(), znode);
         }
     }
+    *unread = skipped;
     Ok(found)
 }
 

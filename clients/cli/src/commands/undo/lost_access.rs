@@ -8,8 +8,9 @@
 //! created a znode there, and a stranger must not lock the owners out. So such a znode counts only if it shares an
 //! owner with the earlier one, or is in a protected subtree.
 //!
-//! Nobody gains access in this way, unless the znode had its parent's ACL in a protected subtree, or was open to all. If
-//! a znode would lose all its owners, only the user knows whether they have left or have got other identities.
+//! Nobody gains access in this way, unless the znode had its parent's ACL in a protected subtree, was open to all, or was
+//! handed over to them. If a znode would lose all its owners, only the user knows whether they have left or have got
+//! other identities.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,7 +32,18 @@ pub(super) struct LostAccess<'a> {
     pub(super) keeps_owners: bool,
 }
 
-impl<'a> LostAccess<'a> {
+/// The parent of a znode that comes back.
+struct Place<'a> {
+    /// In the earlier state.
+    before: &'a Parent,
+    /// Its ACL after the undo.
+    after: &'a Acl,
+    is_protected: bool,
+    /// Whether it was created again.
+    is_new: bool,
+}
+
+impl LostAccess<'_> {
     /// Narrows the ACLs of the earlier `znodes` that were deleted since. Returns the paths whose ACLs it has changed.
     /// The znodes are in an order with parents first, and `parents` has the parent of each as it was then.
     pub(super) fn take_away(
@@ -46,41 +58,33 @@ impl<'a> LostAccess<'a> {
         for znode in znodes {
             let Some(then) = znode.acl.clone() else { continue };
             let own = self.last.at(&znode.path).find(|deletion| deletion.change.stat.czxid == znode.stat.czxid);
-            let has_same_value = own.is_some_and(|own| own.change.stat.mzxid == znode.stat.mzxid);
             if present.znodes.contains_key(&znode.path) {
-                if has_same_value && let Some(own) = own {
+                if let Some(own) = own.filter(|own| had_same_value(own, znode)) {
                     znode.acl = Some(self.with_last_readers(then, &own.acl));
                 }
                 continue;
             }
-            let mut acl = then.clone();
-            if let Some(own) = own {
-                let rest = self.with_own_changes(&then, &own.acl, has_same_value);
-                acl = self.with_an_owner(rest, &then, &own.acl).ok_or_else(|| no_owner_left(znode))?;
-            }
-            // The last ACL may name users who came after the earlier state, and have left the parent since.
-            let parents_last = own.filter(|own| acl == own.acl && acl != then).and_then(|own| own.parents_acl.as_ref());
-            let as_parent = Parent { stat: znode.stat, acl: acl.clone() };
-            acl = self.after_successors(acl, znode);
             let parent = parent_of(&znode.path).unwrap_or("/");
             let acl_after = |path: &str| coming.get(path).map(|(_, acl)| acl).or_else(|| present.acl(path));
-            if let (Some(before), Some(after)) = (parents.get(&znode.path), acl_after(parent)) {
-                let coming_parent = coming.get(parent).map(|(parent, _)| parent);
+            let coming_parent = coming.get(parent).map(|(parent, _)| parent);
+            let stat = coming_parent.map(|it| &it.stat).or_else(|| present.stat(parent));
+            let place = parents.get(&znode.path).zip(acl_after(parent)).map(|(before, after)| Place {
+                before,
+                after,
+                is_protected: lineage_of(parent).filter_map(acl_after).any(Acl::is_for_subtree),
+                is_new: stat.is_some_and(|stat| stat.czxid != before.stat.czxid),
+            });
+            let mut acl = match own {
+                Some(own) => self.after_own_changes(&then, znode, own, place.as_ref())?,
+                None => then.clone(),
+            };
+            let as_parent = Parent { stat: znode.stat, acl: acl.clone() };
+            acl = self.after_successors(acl, znode);
+            if let Some(place @ Place { before, after, .. }) = &place {
                 if coming_parent.is_some_and(|it| it.is_older_than(before) && is_stricter(&it.acl, &before.acl)) {
                     return Err(parent_is_older(znode, parent));
                 }
-                let is_protected = lineage_of(parent).filter_map(acl_after).any(Acl::is_for_subtree);
-                let stat = coming_parent.map(|it| &it.stat).or_else(|| present.stat(parent));
-                let is_new_parent = stat.is_some_and(|stat| stat.czxid != before.stat.czxid);
-                let mut rest = acl.clone();
-                for earlier in parents_last.into_iter().chain([&before.acl]) {
-                    rest = if is_new_parent {
-                        let (rest, former) = self.after_deleted_parents(rest, znode, earlier);
-                        self.under_new_parent(rest, former, after, is_protected)
-                    } else {
-                        self.with_parents_changes(rest, earlier, after, is_protected)
-                    };
-                }
+                let rest = self.after_parents(acl.clone(), znode, &before.acl, place);
                 acl = self.with_an_owner(rest, &acl, after).ok_or_else(|| no_owner_left(znode))?;
             }
             coming.insert(znode.path.clone(), (as_parent, acl.clone()));
@@ -102,13 +106,38 @@ impl<'a> LostAccess<'a> {
         acl
     }
 
-    /// `last` is the ACL with which the znode was deleted. Its new readers must not get an earlier value.
-    fn with_own_changes(&self, then: &Acl, last: &Acl, has_same_value: bool) -> Acl {
+    /// A znode that was open, or was handed over with its value, gets its last ACL. That may name users who have left the
+    /// parent since. If these were all its owners, those of the parent take their place.
+    fn after_own_changes(
+        &self,
+        then: &Acl,
+        znode: &TreeNode,
+        own: &Deletion,
+        place: Option<&Place<'_>>,
+    ) -> Result<Acl, Failure> {
+        let mut rest = self.with_own_changes(then, &own.acl);
+        let was_closed = grants_all(then, Perms::READ) && rest != *then;
+        let was_handed_over =
+            had_same_value(own, znode) && !grants_all(&own.acl, Perms::READ) && has_lost_owners(&rest, then);
+        if was_closed || was_handed_over {
+            let (Some(place), Some(parents_acl)) = (place, &own.parents_acl) else { return Ok(own.acl.clone()) };
+            let mut left = self.after_parents(own.acl.clone(), znode, parents_acl, place);
+            if !has_lost_owners(&left, &own.acl) {
+                return Ok(left);
+            }
+            left.0.extend(owners_of(place.after));
+            rest = self.with_own_changes(then, &left);
+        }
+        self.with_an_owner(rest, then, &own.acl).ok_or_else(|| no_owner_left(znode))
+    }
+
+    /// `last` is the ACL with which the znode was deleted. Its new readers must not get a private value.
+    fn with_own_changes(&self, then: &Acl, last: &Acl) -> Acl {
         let gains_protection = last.is_for_subtree() && !then.is_for_subtree();
         if !is_stricter(last, then) && !gains_protection {
             return then.clone();
         }
-        if grants_all(then, Perms::READ) || has_same_value && !grants_all(last, Perms::READ) {
+        if grants_all(then, Perms::READ) {
             return last.clone();
         }
         let mut rest = without(then, &Vec::from_iter(beyond(then, &self.with_callers_identities(last))));
@@ -122,7 +151,7 @@ impl<'a> LostAccess<'a> {
     fn after_successors(&self, mut acl: Acl, znode: &TreeNode) -> Acl {
         for Deletion { change, acl: successor, .. } in self.last.at(&znode.path) {
             if change.stat.czxid > znode.stat.czxid && is_of_owners(successor, &change.stat, &acl) {
-                let rest = without_newcomers(&self.with_own_changes(&acl, successor, false), &acl);
+                let rest = without_newcomers(&self.with_own_changes(&acl, successor), &acl);
                 if !grants_nothing(&rest) {
                     acl = rest;
                 }
@@ -131,9 +160,18 @@ impl<'a> LostAccess<'a> {
         acl
     }
 
+    /// Takes away what the parent has lost since it had the ACL `before`.
+    fn after_parents(&self, acl: Acl, znode: &TreeNode, before: &Acl, place: &Place<'_>) -> Acl {
+        if !place.is_new {
+            return self.with_parents_changes(acl, before, place.after, place.is_protected);
+        }
+        let (acl, former) = self.after_deleted_parents(acl, znode, before);
+        self.under_new_parent(acl, former, place.after, place.is_protected)
+    }
+
     /// Takes away what the parent had lost at each of its deletions. `former` is its earlier ACL. Also returns the ACL
     /// to compare the next parent with: the last one that has taken access away. So a grant for a while is no loss.
-    fn after_deleted_parents(&self, mut acl: Acl, znode: &TreeNode, mut former: &'a Acl) -> (Acl, &'a Acl) {
+    fn after_deleted_parents<'a>(&'a self, mut acl: Acl, znode: &TreeNode, mut former: &'a Acl) -> (Acl, &'a Acl) {
         let parent = parent_of(&znode.path).unwrap_or("/");
         for Deletion { change, acl: after, .. } in self.last.at(parent).filter(|it| it.change.zxid > znode.stat.czxid) {
             let rest = if change.stat.czxid <= znode.stat.czxid {
@@ -195,12 +233,10 @@ impl<'a> LostAccess<'a> {
 
     /// `rest` is what is left of `acl` because of the ACL `later`. Returns `None` to refuse it.
     fn with_an_owner(&self, rest: Acl, acl: &Acl, later: &Acl) -> Option<Acl> {
-        let is_administrator = |entry: &&AclEntry| entry.perms.contains(Perms::ADMIN) && entry.scheme != "world";
-        let mut owners = Vec::from_iter(acl.0.iter().filter(is_administrator).cloned());
-        let is_ownerless = grants_nothing(&rest) || !owners.is_empty() && !has_administrator(&rest);
-        if !is_ownerless || rest == *acl || for_descendants(&rest) == for_descendants(later) {
+        if !has_lost_owners(&rest, acl) || for_descendants(&rest) == for_descendants(later) {
             return Some(rest);
         }
+        let mut owners = owners_of(acl);
         if owners.is_empty() {
             owners = for_descendants(acl).0;
         }
@@ -232,6 +268,19 @@ fn no_owner_left(znode: &TreeNode) -> Failure {
          to them anyway, add --keep-owners, or else undo only the other znodes",
         escape_line(&znode.path)
     ))
+}
+
+fn had_same_value(deletion: &Deletion, znode: &TreeNode) -> bool {
+    deletion.change.stat.mzxid == znode.stat.mzxid
+}
+
+fn owners_of(acl: &Acl) -> Vec<AclEntry> {
+    acl.0.iter().filter(|entry| entry.perms.contains(Perms::ADMIN) && entry.scheme != "world").cloned().collect()
+}
+
+/// `rest` is what is left of `acl`.
+fn has_lost_owners(rest: &Acl, acl: &Acl) -> bool {
+    rest != acl && (grants_nothing(rest) || !owners_of(acl).is_empty() && !has_administrator(rest))
 }
 
 fn has_administrator(acl: &Acl) -> bool {
