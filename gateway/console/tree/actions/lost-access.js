@@ -47,6 +47,8 @@ export async function withoutLostAccess(top, earlier, present, changes) {
 
   const byPath = new Map(earlier.map((znode) => [znode.path, znode]));
   const after = new Map([...present].map(([path, { acl }]) => [path, acl]));
+  /** @type {Map<string, Entries>} The ACLs that znodes with own changes would have now, had they not been deleted. */
+  const undeleted = new Map();
   /** @type {string[]} */
   const narrowed = [];
   const znodes = earlier.map((znode) => {
@@ -58,34 +60,41 @@ export async function withoutLostAccess(top, earlier, present, changes) {
     const parent = byPath.get(parentOf(path));
     const isProtected = ["/", ...lineageOf(parentOf(path))].some((above) => protects(after.get(above)));
     const parentNow = after.get(parentOf(path));
-    /** Takes away what the parent has lost. @param {Entries} acl @param {Entries | undefined} before */
-    const afterParents = (acl, before) => {
+    /**
+     * Takes away what the parent has lost.
+     * @param {Entries} acl @param {Entries | undefined} before @param {Entries | undefined} now
+     */
+    const afterParents = (acl, before, now) => {
       if (!parent || !before || !isAfter(present.get(parent.path)?.czxid, stat)) {
-        return withParentsChanges(acl, before, parentNow, isProtected);
+        return withParentsChanges(acl, before, now, isProtected);
       }
       const [left, former] = afterDeletedParents(acl, before, endsOf(parent));
-      return underNewParent(left, former, parentNow, isProtected);
+      return underNewParent(left, former, now, isProtected);
     };
-    let acl = withOwnChanges(then, last.acl);
-    const wasClosed = !isPrivate(then) && !areSame(acl, then);
-    const wasHandedOver = hasSameValue && isPrivate(last.acl) && hasLostOwners(then, acl);
-    if (wasClosed || wasHandedOver) {
-      // The last ACL may name users who have left the parent since. If these were all its owners, those of the parent
-      // take their place.
-      acl = afterParents(last.acl, last.parentsAcl);
-      if (hasLostOwners(last.acl, acl)) {
-        acl = withOwnChanges(then, [...acl, ...ownersOf(parentNow ?? [])]);
-        checkOwners(path, then, acl, last.acl);
-      }
-    } else {
-      checkOwners(path, then, acl, last.acl);
+    let acl = then;
+    if (!areSame(last.acl, then)) {
+      // Users who came after the earlier state may have left the parent since the deletion. If these were all the
+      // owners, those of the parent take their place.
+      const parentLater = undeleted.get(parentOf(path)) ?? parentNow;
+      const newcomers = last.parentsAcl && without(last.parentsAcl, isUnowned(then) ? [] : then);
+      let later = afterParents(last.acl, newcomers, parentLater);
+      if (hasLostOwners(last.acl, later)) later = [...later, ...ownersOf(parentLater ?? [])];
+      undeleted.set(path, later);
+      const mayHandOver =
+        (!isPrivate(then) || (hasSameValue && isPrivate(later))) &&
+        !hasLostOwners(last.acl, withoutNewcomers(later, last.acl)) &&
+        !ends.some((end) => end.isSuccessor && isOfOwners(end, then));
+      acl = withOwnChanges(then, later);
+      if (isUnowned(then) && !areSame(acl, then)) checkOwners(path, last.acl, acl, last.acl);
+      else if (mayHandOver && hasLostOwners(then, acl)) acl = later;
+      else checkOwners(path, then, acl, last.acl);
     }
     for (const end of ends.filter(({ isSuccessor }) => isSuccessor)) {
       const rest = withoutNewcomers(withOwnChanges(acl, end.acl), acl);
       if (isOfOwners(end, acl) && !grantsNothing(rest)) acl = rest;
     }
     const own = acl;
-    acl = afterParents(own, parent?.acl);
+    acl = afterParents(own, parent?.acl, parentNow);
     checkOwners(path, own, acl, parentNow ?? []);
     after.set(path, acl);
     if (!areSame(acl, then)) narrowed.push(path);
@@ -128,6 +137,9 @@ const grantsNothing = (/** @type {Entries} */ acl) => grantsOf(acl).length === 0
 /** @param {Entries} acl */
 const ownersOf = (acl) => acl.filter(({ scheme, perms }) => scheme !== "world" && perms.includes("a"));
 
+/** Whether all may read a znode, and it names no owner. @param {Entries} acl */
+const isUnowned = (acl) => !isPrivate(acl) && ownersOf(acl).length === 0;
+
 /** @param {Entries} acl @param {Entries} rest What is left of it. */
 function hasLostOwners(acl, rest) {
   return !areSame(rest, acl) && (grantsNothing(rest) || (ownersOf(acl).length > 0 && !hasAdministrator(rest)));
@@ -166,9 +178,15 @@ async function aclsBefore(top, deletions) {
   let alone = 0;
   while (wanted.length > 0) {
     const first = wanted.map(({ zxid }) => BigInt(zxid)).reduce((one, other) => (one < other ? one : other));
-    const { znodes } = await readSubtrees([top], "acl", { at: String(first - 1n), from_disk: true });
-    const byPath = new Map(znodes.map((znode) => [znode.path, znode]));
+    const reading = readSubtrees([top], "acl", { at: String(first - 1n), from_disk: true });
+    const state = await reading.catch(ignore("NO_AUTH"));
+    const byPath = new Map(state?.znodes.map((znode) => [znode.path, znode]));
     for (const deletion of wanted) {
+      if (!state) {
+        // The caller could not read the top at that time.
+        if (BigInt(deletion.zxid) === first) await readAlone(deletion);
+        continue;
+      }
       const then = byPath.get(deletion.path ?? "/");
       const isSame = then?.stat.czxid === deletion.stat.czxid && then.stat.aversion === deletion.stat.aversion;
       const parentsAcl = byPath.get(parentOf(deletion.path ?? "/"))?.acl;
@@ -233,14 +251,16 @@ function withLastReaders(then, last) {
 }
 
 /**
- * The new readers of a znode must not get a private value.
- * @param {Entries} then @param {Entries} last The ACL with which the znode was deleted.
+ * What both the earlier ACL of a znode and its last one grant.
+ * @param {Entries} then @param {Entries} last
  */
 function withOwnChanges(then, last) {
   const gainsProtection = protects(last) && !protects(then);
   if (beyond(then, last).length === 0 && !gainsProtection) return then;
-  if (!isPrivate(then)) return last;
+  if (isUnowned(then)) return last;
   const rest = without(then, beyond(then, withCallersIdentities(last)));
+  const ofPublic = then.filter(({ scheme }) => scheme === "world");
+  rest.push(...beyond(withoutNewcomers(last, ofPublic), rest));
   return gainsProtection ? [...rest, ...last.filter(({ scheme }) => scheme === "subtree")] : rest;
 }
 

@@ -420,6 +420,13 @@ fn grant_on_the_parent_that_was_taken_back_changes_no_owner_and_no_reader() {
         ("ann,@dave:rw,@eve:r", "ann,@dave:rw", "ann,@dave:cdrwa", "ann,@dave:rw"),
         ("ann,@bob:r", "ann,@dave:r", "ann,@dave:r", "ann"),
         ("world:anyone:cdrwa", "@dave:cdrwa", "@dave:cdrwa", "ann"),
+        (
+            "@dave:cdrwa,@eve:w,world:anyone:r",
+            "@dave:cdrwa,world:anyone:r",
+            "@dave:cdrwa",
+            "@dave:cdrwa,world:anyone:r",
+        ),
+        ("@dave:cdrwa,world:anyone:r", "@dave:cdrwa,@web:rw,@eve:r", "@dave:cdrwa,@eve:r", "@dave:cdrwa,@web:r"),
     ];
     for (number, (acl, later, parents_later, expected)) in cases.into_iter().enumerate() {
         let run = |commands: &str| admin.all_ok(&Vec::from_iter(named(commands).split("; ")));
@@ -430,6 +437,38 @@ fn grant_on_the_parent_that_was_taken_back_changes_no_owner_and_no_reader() {
         admin.ok(&format!("undo /{number} --at {start} --yes"));
         assert_eq!(Vec::from_iter(admin.ok(&format!("getAcl {key}")).lines()).join(","), named(expected), "{number}");
     }
+}
+
+#[test]
+fn later_acls_lock_nobody_out_who_was_not_removed() {
+    let Shop { server, files, ann, bob, .. } = &Shop::start();
+    let admin = &Terminal::with_token(server, files, "tom --tenant shop --scope znode:read,znode:write,tenant:admin");
+    let run = |commands: &str| {
+        let commands = commands.replace("ANN", "jwt:local/ann:cdrwa").replace("BOB", "jwt:local/bob:cdrwa");
+        admin.all_ok(&Vec::from_iter(commands.split("; ")));
+        admin.last_zxid()
+    };
+    // The private parent comes back without bob, which does not remove him from its child.
+    let start = run("create /team; create /team/dir x ANN; create /team/dir/key v");
+    run("protect /team/dir ANN,BOB --yes; deleteall /team/dir --yes");
+    ann.ok(&format!("undo /team --at {start} --yes"));
+    bob.ok("get /team/dir/key");
+
+    // She could not read the top at the time of the deletion.
+    let start = run("create /lent x ANN; create /lent/dir x ANN; create /lent/dir/key secret ANN,BOB");
+    run("setAcl /lent/dir/key ANN; setAcl /lent BOB; delete /lent/dir/key; setAcl /lent ANN");
+    ann.ok(&format!("undo /lent --at {start} --yes"));
+    check(bob.run("get /lent/dir/key"), 5, "");
+
+    // Its successor was handed back.
+    let start = run("create /key secret ANN");
+    run("setAcl /key BOB; delete /key; create /key new BOB; setAcl /key ANN; delete /key");
+    admin.ok(&format!("undo /key --at {start} --yes --keep-owners"));
+    assert_eq!(values(ann, ["/key"]), ["secret"]);
+
+    let start = run("create /box x ANN; create /box/key v");
+    run("setAcl /box/key ANN; delete /box/key; setAcl /box world:anyone:cdrw");
+    check(ann.run(&format!("undo /box --at {start} --yes")), 1, "add --keep-owners");
 }
 
 #[test]

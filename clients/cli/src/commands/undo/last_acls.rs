@@ -105,8 +105,7 @@ async fn znodes_before(
 ) -> Result<PastZnodes, Error> {
     let mut found = PastZnodes::default();
     for (ancestor, deletion) in Vec::from_iter(unread.extract_if(.., |path, _| path.len() < top.len())) {
-        let znode = State::Past(before(&deletion)).znode(client, ancestor).await?;
-        found.znodes.extend(znode.map(|znode| (znode.path.clone(), znode)));
+        found.replace(ancestor, State::Past(before(&deletion)).znode(client, ancestor).await?);
     }
     let mut alone = 0;
     let mut skipped = BTreeMap::new();
@@ -120,15 +119,20 @@ async fn znodes_before(
             *passes_left -= 1;
         }
         let unread_before = unread.len();
-        found.read_before_first(client, top, unread).await?;
+        match found.read_before_first(client, top, unread).await {
+            // The caller could not read the top at that time.
+            Err(error) if error.reason() == Reason::NoAuth => {
+                unread.remove(path);
+                found.replace(path, State::Past(before(&first)).znode(client, path).await?);
+            }
+            read => read?,
+        }
         let served = unread_before - unread.len();
         alone = if served * ZNODES_PER_REQUEST < unread.len() { unread.len().min(2 * alone + 1) } else { 0 };
         for (path, deletion) in Vec::from_iter(unread.iter().take(alone).map(|(path, deletion)| (*path, *deletion))) {
             let Some(znode) = State::Recent(before(&deletion)).znode(client, path).await? else { break };
             unread.remove(path);
-            // The znode may have been found as an ancestor, in an earlier state.
-            found.parents.remove(path);
-            found.znodes.insert(znode.path.clone(), znode);
+            found.replace(path, Some(znode));
         }
     }
     *unread = skipped;

@@ -33,6 +33,7 @@ pub(super) struct LostAccess<'a> {
 }
 
 /// The parent of a znode that comes back.
+#[derive(Clone, Copy)]
 struct Place<'a> {
     /// In the earlier state.
     before: &'a Parent,
@@ -54,6 +55,8 @@ impl LostAccess<'_> {
     ) -> Result<BTreeSet<String>, Failure> {
         // The znodes that come back: with only their own changes, and the ACLs that they end up with.
         let mut coming: BTreeMap<String, (Parent, Acl)> = BTreeMap::new();
+        // The ACLs that those with own changes would have now, had they not been deleted.
+        let mut undeleted: BTreeMap<String, Acl> = BTreeMap::new();
         let mut narrowed = BTreeSet::new();
         for znode in znodes {
             let Some(then) = znode.acl.clone() else { continue };
@@ -74,13 +77,16 @@ impl LostAccess<'_> {
                 is_protected: lineage_of(parent).filter_map(acl_after).any(Acl::is_for_subtree),
                 is_new: stat.is_some_and(|stat| stat.czxid != before.stat.czxid),
             });
-            let mut acl = match own {
-                Some(own) => self.after_own_changes(&then, znode, own, place.as_ref())?,
-                None => then.clone(),
-            };
+            let mut acl = then.clone();
+            if let Some(own) = own {
+                let later = place.map(|place| Place { after: undeleted.get(parent).unwrap_or(place.after), ..place });
+                let last = self.without_leavers(own, &then, znode, later);
+                acl = self.after_own_changes(&then, znode, own, &last).ok_or_else(|| no_owner_left(znode))?;
+                undeleted.insert(znode.path.clone(), last);
+            }
             let as_parent = Parent { stat: znode.stat, acl: acl.clone() };
             acl = self.after_successors(acl, znode);
-            if let Some(place @ Place { before, after, .. }) = &place {
+            if let Some(place @ Place { before, after, .. }) = place {
                 if coming_parent.is_some_and(|it| it.is_older_than(before) && is_stricter(&it.acl, &before.acl)) {
                     return Err(parent_is_older(znode, parent));
                 }
@@ -106,41 +112,49 @@ impl LostAccess<'_> {
         acl
     }
 
-    /// A znode that was open, or was handed over with its value, gets its last ACL. That may name users who have left the
-    /// parent since. If these were all its owners, those of the parent take their place.
-    fn after_own_changes(
-        &self,
-        then: &Acl,
-        znode: &TreeNode,
-        own: &Deletion,
-        place: Option<&Place<'_>>,
-    ) -> Result<Acl, Failure> {
-        let mut rest = self.with_own_changes(then, &own.acl);
-        let was_closed = grants_all(then, Perms::READ) && rest != *then;
-        let was_handed_over =
-            had_same_value(own, znode) && !grants_all(&own.acl, Perms::READ) && has_lost_owners(&rest, then);
-        if was_closed || was_handed_over {
-            let (Some(place), Some(parents_acl)) = (place, &own.parents_acl) else { return Ok(own.acl.clone()) };
-            let mut left = self.after_parents(own.acl.clone(), znode, parents_acl, place);
-            if !has_lost_owners(&left, &own.acl) {
-                return Ok(left);
-            }
-            left.0.extend(owners_of(place.after));
-            rest = self.with_own_changes(then, &left);
+    /// The last ACL of a znode, without the users who came after the earlier state and have left the parent since the
+    /// deletion. If these were all its owners, those of the parent take their place.
+    fn without_leavers(&self, own: &Deletion, then: &Acl, znode: &TreeNode, place: Option<Place<'_>>) -> Acl {
+        let (Some(place), Some(parents_acl)) = (place, &own.parents_acl) else { return own.acl.clone() };
+        let earlier_users = if is_unowned(then) && own.acl != *then { &[] } else { then.0.as_slice() };
+        let mut rest = self.after_parents(own.acl.clone(), znode, &without(parents_acl, earlier_users), place);
+        if has_lost_owners(&rest, &own.acl) {
+            rest.0.extend(owners_of(place.after));
         }
-        self.with_an_owner(rest, then, &own.acl).ok_or_else(|| no_owner_left(znode))
+        rest
     }
 
-    /// `last` is the ACL with which the znode was deleted. Its new readers must not get a private value.
+    /// `last` is the ACL of the znode's `own` deletion, without leavers. Returns `None` if no owner is left.
+    fn after_own_changes(&self, then: &Acl, znode: &TreeNode, own: &Deletion, last: &Acl) -> Option<Acl> {
+        let rest = self.with_own_changes(then, last);
+        if is_unowned(then) && rest != *then {
+            return self.with_an_owner(rest, &own.acl, &own.acl);
+        }
+        let may_see_value =
+            grants_all(then, Perms::READ) || had_same_value(own, znode) && !grants_all(last, Perms::READ);
+        let has_changed_hands_again = has_lost_owners(&without_newcomers(last, &own.acl), &own.acl);
+        let was_handed_back = self.last.at(&znode.path).any(|Deletion { change, acl, .. }| {
+            change.stat.czxid > znode.stat.czxid && is_of_owners(acl, &change.stat, then)
+        });
+        if has_lost_owners(&rest, then) && may_see_value && !has_changed_hands_again && !was_handed_back {
+            return Some(last.clone());
+        }
+        self.with_an_owner(rest, then, &own.acl)
+    }
+
+    /// What both the earlier ACL of a znode and its `last` one grant.
     fn with_own_changes(&self, then: &Acl, last: &Acl) -> Acl {
         let gains_protection = last.is_for_subtree() && !then.is_for_subtree();
         if !is_stricter(last, then) && !gains_protection {
             return then.clone();
         }
-        if grants_all(then, Perms::READ) {
+        if is_unowned(then) {
             return last.clone();
         }
         let mut rest = without(then, &Vec::from_iter(beyond(then, &self.with_callers_identities(last))));
+        let public = Acl(then.0.iter().filter(|entry| entry.scheme == "world").cloned().collect());
+        let former_public = Vec::from_iter(beyond(&without_newcomers(last, &public), &rest));
+        rest.0.extend(former_public);
         if gains_protection {
             rest.0.extend(last.0.iter().filter(|entry| entry.scheme == "subtree").cloned());
         }
@@ -161,7 +175,7 @@ impl LostAccess<'_> {
     }
 
     /// Takes away what the parent has lost since it had the ACL `before`.
-    fn after_parents(&self, acl: Acl, znode: &TreeNode, before: &Acl, place: &Place<'_>) -> Acl {
+    fn after_parents(&self, acl: Acl, znode: &TreeNode, before: &Acl, place: Place<'_>) -> Acl {
         if !place.is_new {
             return self.with_parents_changes(acl, before, place.after, place.is_protected);
         }
@@ -272,6 +286,11 @@ fn no_owner_left(znode: &TreeNode) -> Failure {
 
 fn had_same_value(deletion: &Deletion, znode: &TreeNode) -> bool {
     deletion.change.stat.mzxid == znode.stat.mzxid
+}
+
+/// Whether all may read the znode, and it names no owner.
+fn is_unowned(acl: &Acl) -> bool {
+    grants_all(acl, Perms::READ) && owners_of(acl).is_empty()
 }
 
 fn owners_of(acl: &Acl) -> Vec<AclEntry> {

@@ -115,6 +115,13 @@ impl PastZnodes {
         Ok(())
     }
 
+    /// Takes a znode that was read alone. It may have been found before, as an ancestor in an earlier state.
+    pub(super) fn replace(&mut self, path: &str, znode: Option<TreeNode>) {
+        self.parents.remove(path);
+        self.znodes.remove(path);
+        self.znodes.extend(znode.map(|znode| (znode.path.clone(), znode)));
+    }
+
     fn insert(&mut self, znode: &TreeNode, state: &BTreeMap<String, TreeNode>, zxid: u64) {
         self.znodes.insert(znode.path.clone(), znode.clone());
         match parent_of(&znode.path).and_then(|parent| state.get(parent)) {
