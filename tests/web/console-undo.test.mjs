@@ -225,7 +225,7 @@ test("a znode with another ACL than its parent keeps an owner, and no removed us
   };
   const cases = [
     { parent: [...owner, anyone("r")], acl: [anyone("cdrwa")], later: setAcl, expected: owner },
-    { parent: [anyone("cdrwa")], acl: [...bobs, anyone("cdrwa")], later: setAcl, expected: bobs },
+    { parent: [anyone("cdrwa")], acl: [...bobs, anyone("cdrwa")], later: setAcl, expected: [bobs[0], ...owner] },
     { parent: [anyone("cdrwa")], acl: [...owner, user("bob", "r")], later: grantForAWhile, expected: owner },
     { parent: owner, acl: bobs, later: grantForAWhile, expected: bobs },
   ];
@@ -303,6 +303,24 @@ test("a znode whose handover was taken back returns to its owner", async (t) => 
   await undoAllButtons(transactionWith(page, "1 changed")).click();
   await confirm(page, 1, 1, 0);
   assert.deepEqual((await client.send("GET", "tree/team/key?with=acl")).znodes[0].acl, anns);
+});
+
+test("a public znode comes back for those whom its parent still names", async (t) => {
+  const { server, ann } = await startShop(t);
+  const client = new Client(server.http, ann);
+  const user = (name, perms) => ({ scheme: "jwt", id: `local/${name}`, perms });
+  const [owner, all] = [user("ann", "cdrwa"), { scheme: "world", id: "anyone", perms: "r" }];
+  await client.put({ "/team": "right" });
+  await client.multi([{ op: "create", path: "/team/key", data: "v", acl: [owner, user("dave", "r"), all] }]);
+  await client.put({ "/team": "wrong" });
+  await client.send("PUT", "acls/team/key", { acl: [owner, all] });
+  await client.delete("/team/key");
+  await client.send("PUT", "acls/team", { acl: [owner, user("bob", "r")] });
+  const page = await openConsole(t, server.http, "#/tree/team?tab=history");
+  await signIn(page, ann);
+  await undoAllButtons(transactionWith(page, "1 changed")).click();
+  await confirm(page, 1, 1, 0);
+  assert.deepEqual((await client.send("GET", "tree/team/key?with=acl")).znodes[0].acl, [owner, user("bob", "r")]);
 });
 
 test("a filter finds a mistake among heartbeats, and the log has it when the memory does not", async (t) => {

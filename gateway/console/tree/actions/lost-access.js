@@ -74,10 +74,13 @@ export async function withoutLostAccess(top, earlier, present, changes) {
     let acl = then;
     if (!areSame(last.acl, then)) {
       // Users who came after the earlier state may have left the parent since the deletion. If these were all the
-      // owners, those of the parent take their place.
+      // owners, those of the parent take their place. A znode that was open follows a later protection.
       const parentLater = undeleted.get(parentOf(path)) ?? parentNow;
-      const newcomers = last.parentsAcl && without(last.parentsAcl, isUnowned(then) ? [] : then);
+      const { parentsAcl } = last;
+      const newcomers = parentsAcl && without(parentsAcl, isUnowned(then) ? [] : then);
+      const isProtectedSince = isProtected && parentsAcl && parentLater && hasClosed(parentsAcl, parentLater);
       let later = afterParents(last.acl, newcomers, parentLater);
+      if (isUnowned(then) && isProtectedSince && !protects(last.acl)) later = grantsOf(parentLater);
       if (hasLostOwners(last.acl, later)) later = [...later, ...ownersOf(parentLater ?? [])];
       undeleted.set(path, later);
       const mayHandOver =
@@ -88,6 +91,7 @@ export async function withoutLostAccess(top, earlier, present, changes) {
       if (isUnowned(then) && !areSame(acl, then)) checkOwners(path, last.acl, acl, last.acl);
       else if (mayHandOver && hasLostOwners(then, acl)) acl = later;
       else checkOwners(path, then, acl, last.acl);
+      acl = withoutMerePublic(acl, later);
     }
     for (const end of ends.filter(({ isSuccessor }) => isSuccessor)) {
       const rest = withoutNewcomers(withOwnChanges(acl, end.acl), acl);
@@ -258,9 +262,8 @@ function withOwnChanges(then, last) {
   const gainsProtection = protects(last) && !protects(then);
   if (beyond(then, last).length === 0 && !gainsProtection) return then;
   if (isUnowned(then)) return last;
-  const rest = without(then, beyond(then, withCallersIdentities(last)));
-  const ofPublic = then.filter(({ scheme }) => scheme === "world");
-  rest.push(...beyond(withoutNewcomers(last, ofPublic), rest));
+  const left = without(then, beyond(then, withCallersIdentities(last)));
+  const rest = withFormerPublic(left, then, last);
   return gainsProtection ? [...rest, ...last.filter(({ scheme }) => scheme === "subtree")] : rest;
 }
 
@@ -279,7 +282,37 @@ function withParentsChanges(acl, before, after, isProtected) {
   const rest = without(acl, lost);
   const hasFollowedParent = isClosed && areSame(acl, grantsOf(before));
   const wasEverybodys = (isEverybodys(acl) && !hasAdministrator(rest)) || (!isPrivate(acl) && grantsNothing(rest));
-  return !areSame(rest, acl) && (hasFollowedParent || wasEverybodys) ? grantsOf(after) : rest;
+  if (!areSame(rest, acl) && (hasFollowedParent || wasEverybodys)) return grantsOf(after);
+  return withFormerPublic(rest, acl, after);
+}
+
+/** @param {Entries} acl */
+const publicOf = (acl) => acl.filter(({ scheme }) => scheme === "world");
+
+/**
+ * The users of a later ACL keep what they could do as part of the public.
+ * @param {Entries} rest What is left of the ACL. @param {Entries} acl @param {Entries} later
+ */
+function withFormerPublic(rest, acl, later) {
+  const entries = rest.map((entry) => ({ ...entry }));
+  for (const kept of beyond(withoutNewcomers(later, publicOf(acl)), rest)) {
+    const entry = entries.find(({ scheme, id }) => scheme === kept.scheme && id === kept.id);
+    if (entry) entry.perms = [..."cdrwa"].filter((letter) => (entry.perms + kept.perms).includes(letter)).join("");
+    else entries.push(kept);
+  }
+  return entries;
+}
+
+/**
+ * Drops the users whom the last ACL no longer names, and who need no entry as long as the public has its own.
+ * @param {Entries} acl @param {Entries} last
+ */
+function withoutMerePublic(acl, last) {
+  const named = [...last, ...beyond(acl, publicOf(acl))];
+  return acl.filter(
+    ({ scheme, id, perms }) =>
+      ["world", "subtree"].includes(scheme) || !perms || named.some((one) => one.scheme === scheme && one.id === id),
+  );
 }
 
 /**

@@ -195,6 +195,7 @@ fn znode_with_another_acl_than_its_parent_keeps_an_owner_and_no_removed_user() {
     let own = "jwt:local/ann:cdrwa";
     let open = "world:anyone:cdrwa";
     let bobs = "jwt:local/bob:cdrwa,jwt:local/ann:r";
+    let both = "jwt:local/bob:cdrwa,jwt:local/ann:cdrwa";
     let public = "jwt:local/ann:cdrwa,world:anyone:r";
     let shared = "jwt:local/ann:cdrwa,jwt:local/bob:r";
     let everybodys = "jwt:local/ann:cdrwa,world:anyone:cdrwa";
@@ -204,7 +205,7 @@ fn znode_with_another_acl_than_its_parent_keeps_an_owner_and_no_removed_user() {
         (public, open, "protect TOP".to_owned(), own),
         (public, open, "delete TOP/dir; protect TOP/dir".to_owned(), own),
         (public, open, format!("setAcl TOP/dir {own}"), own),
-        (open, "jwt:local/bob:cdrwa,jwt:local/ann:r,world:anyone:cdrwa", format!("setAcl TOP/dir {own}"), bobs),
+        (open, "jwt:local/bob:cdrwa,jwt:local/ann:r,world:anyone:cdrwa", format!("setAcl TOP/dir {own}"), both),
         (public, drop_box, format!("setAcl TOP/dir {own}"), drop_box),
         (open, shared, format!("setAcl TOP/dir jwt:local/bob:r,{own}; delete TOP/dir; create TOP/dir x {own}"), own),
         (
@@ -469,6 +470,33 @@ fn later_acls_lock_nobody_out_who_was_not_removed() {
     let start = run("create /box x ANN; create /box/key v");
     run("setAcl /box/key ANN; delete /box/key; setAcl /box world:anyone:cdrw");
     check(ann.run(&format!("undo /box --at {start} --yes")), 1, "add --keep-owners");
+}
+
+#[test]
+fn public_znode_comes_back_for_those_whom_its_parent_still_names() {
+    let Shop { server, files, .. } = &Shop::start();
+    let admin = &Terminal::with_token(server, files, "tom --tenant shop --scope znode:read,znode:write,tenant:admin");
+    // The earlier ACL of the znode, the later commands, and the ACL with which it comes back.
+    let cases = [
+        ("ALL:cdrwa", "access add KEY @eve:cdrwa; delete KEY; protect TOP ANN,BOB --yes", "ANN,BOB"),
+        ("ALL:cdrwa", "protect KEY ANN --yes; delete KEY; protect TOP ANN,BOB --yes", "ANN,subtree:protected:"),
+        ("ANN,ALL:r", "delete KEY; protect TOP ANN,@bob:r --yes", "ANN,@bob:r"),
+        ("ANN,BOB,ALL:r", "setAcl KEY ANN,ALL:r; delete KEY; setAcl TOP ANN", "ANN"),
+        ("ANN,@bob:r,ALL:r", "setAcl KEY ANN,ALL:r; delete KEY", "ANN,ALL:r"),
+        ("ANN,@bob:r,ALL:r", "delete KEY; create KEY w; delete KEY", "ANN,@bob:r,ALL:r"),
+    ];
+    for (number, (acl, later, expected)) in cases.into_iter().enumerate() {
+        let run = |commands: &str| {
+            let commands = commands.replace("KEY", "TOP/key").replace("TOP", &format!("/{number}"));
+            let commands = commands.replace("ANN", "@ann:cdrwa").replace("BOB", "@bob:cdrwa");
+            let commands = commands.replace('@', "jwt:local/").replace("ALL", "world:anyone");
+            admin.all_ok(&Vec::from_iter(commands.split("; ")));
+        };
+        run(&format!("create TOP; create KEY v {acl}; create TOP.expected x {expected}"));
+        run(&format!("{later}; undo TOP --at {} --yes", admin.last_zxid()));
+        let acl_of = |suffix: &str| admin.ok(&format!("getAcl /{number}{suffix}"));
+        assert_eq!(acl_of("/key"), acl_of(".expected"), "{later}");
+    }
 }
 
 #[test]

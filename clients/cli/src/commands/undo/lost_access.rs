@@ -82,6 +82,7 @@ impl LostAccess<'_> {
                 let later = place.map(|place| Place { after: undeleted.get(parent).unwrap_or(place.after), ..place });
                 let last = self.without_leavers(own, &then, znode, later);
                 acl = self.after_own_changes(&then, znode, own, &last).ok_or_else(|| no_owner_left(znode))?;
+                acl = without_mere_public(&acl, &last);
                 undeleted.insert(znode.path.clone(), last);
             }
             let as_parent = Parent { stat: znode.stat, acl: acl.clone() };
@@ -113,9 +114,14 @@ impl LostAccess<'_> {
     }
 
     /// The last ACL of a znode, without the users who came after the earlier state and have left the parent since the
-    /// deletion. If these were all its owners, those of the parent take their place.
+    /// deletion. If these were all its owners, those of the parent take their place. A znode that was open follows a
+    /// later protection.
     fn without_leavers(&self, own: &Deletion, then: &Acl, znode: &TreeNode, place: Option<Place<'_>>) -> Acl {
         let (Some(place), Some(parents_acl)) = (place, &own.parents_acl) else { return own.acl.clone() };
+        let is_protected_since = place.is_protected && has_closed(parents_acl, place.after);
+        if is_unowned(then) && is_protected_since && !own.acl.is_for_subtree() {
+            return for_descendants(place.after);
+        }
         let earlier_users = if is_unowned(then) && own.acl != *then { &[] } else { then.0.as_slice() };
         let mut rest = self.after_parents(own.acl.clone(), znode, &without(parents_acl, earlier_users), place);
         if has_lost_owners(&rest, &own.acl) {
@@ -151,10 +157,8 @@ impl LostAccess<'_> {
         if is_unowned(then) {
             return last.clone();
         }
-        let mut rest = without(then, &Vec::from_iter(beyond(then, &self.with_callers_identities(last))));
-        let public = Acl(then.0.iter().filter(|entry| entry.scheme == "world").cloned().collect());
-        let former_public = Vec::from_iter(beyond(&without_newcomers(last, &public), &rest));
-        rest.0.extend(former_public);
+        let rest = without(then, &Vec::from_iter(beyond(then, &self.with_callers_identities(last))));
+        let mut rest = with_former_public(rest, then, last);
         if gains_protection {
             rest.0.extend(last.0.iter().filter(|entry| entry.scheme == "subtree").cloned());
         }
@@ -229,7 +233,10 @@ impl LostAccess<'_> {
         let has_followed_parent = is_closed && acl == for_descendants(before);
         let was_everybodys = grants_all(&acl, Perms::ADMIN) && !has_administrator(&rest)
             || grants_all(&acl, Perms::READ) && grants_nothing(&rest);
-        if rest != acl && (has_followed_parent || was_everybodys) { for_descendants(after) } else { rest }
+        if rest != acl && (has_followed_parent || was_everybodys) {
+            return for_descendants(after);
+        }
+        with_former_public(rest, &acl, after)
     }
 
     /// Grants each identity of the caller what any of them has. If an ACL now names her role instead of her name, she
@@ -312,6 +319,32 @@ fn grants_nothing(acl: &Acl) -> bool {
 
 fn has_closed(before: &Acl, after: &Acl) -> bool {
     grants_all(before, Perms::READ) && !grants_all(after, Perms::READ)
+}
+
+fn public_of(acl: &Acl) -> Acl {
+    Acl(acl.0.iter().filter(|entry| entry.scheme == "world").cloned().collect())
+}
+
+/// `rest` is what is left of `acl`. The users of the `later` ACL keep what they could do as part of the public.
+fn with_former_public(mut rest: Acl, acl: &Acl, later: &Acl) -> Acl {
+    for kept in Vec::from_iter(beyond(&without_newcomers(later, &public_of(acl)), &rest)) {
+        match rest.0.iter_mut().find(|entry| entry.scheme == kept.scheme && entry.id == kept.id) {
+            Some(entry) => entry.perms.0 |= kept.perms.0,
+            None => rest.0.push(kept),
+        }
+    }
+    rest
+}
+
+/// Drops the users whom the `last` ACL no longer names, and who need no entry as long as the public has its own.
+fn without_mere_public(acl: &Acl, last: &Acl) -> Acl {
+    let beyond_public = Vec::from_iter(beyond(acl, &public_of(acl)));
+    let is_needed = |entry: &&AclEntry| {
+        ["world", "subtree"].contains(&&*entry.scheme)
+            || entry.perms.0 == 0
+            || last.0.iter().chain(&beyond_public).any(|other| names(other, &entry.scheme, &entry.id))
+    };
+    Acl(acl.0.iter().filter(is_needed).cloned().collect())
 }
 
 /// Anyone may have created a znode again, so the ACL that follows from it must grant nothing beyond the `earlier` one.
