@@ -165,7 +165,7 @@ async fn stop_zookeeper(zookeeper: &mut [ZooKeeper], host: &Host) {
 async fn takeover_and_way_back_work_as_printed() {
     let mut takeover =
         Section::of(include_str!("../../../../docs/zookeeper/takeover.md"), "Take over a running ensemble");
-    let mut way_back = Section::of(include_str!("../../../../docs/zookeeper/takeover.md"), "The way back");
+    let mut way_back = Section::of(include_str!("../../../../docs/zookeeper/takeover.md"), "Roll back to ZooKeeper");
     let settings = ["skipACL=yes", "4lw.commands.whitelist=*"].map(str::to_owned).into();
     let mut alone = Unfollowed::start(None, ZooKeeperOptions { settings, ..ZooKeeperOptions::default() }).await;
     let zookeeper = &mut alone.zookeeper;
