@@ -323,6 +323,23 @@ test("a public znode comes back for those whom its parent still names", async (t
   assert.deepEqual((await client.send("GET", "tree/team/key?with=acl")).znodes[0].acl, [owner, user("bob", "r")]);
 });
 
+test("an open znode inherits the digests of a later protection, which the caller may not see", async (t) => {
+  const { server, ann, mint } = await startShop(t);
+  const admin = new Client(server.http, mint("tom", "znode:read,znode:write,tenant:admin", "--tenant", "shop"));
+  const team = [
+    { scheme: "digest", id: "adm:2jmj7l5rSw0yVb/vlWAYkK/YBwk=", perms: "cdrwa" },
+    { scheme: "jwt", id: "local/ann", perms: "cdrw" },
+  ];
+  await admin.put({ "/team/key": "v" });
+  await admin.delete("/team/key");
+  await admin.send("PUT", "acls/team", { acl: [...team, { scheme: "subtree", id: "protected", perms: "" }] });
+  const page = await openConsole(t, server.http, "#/tree/team?tab=history");
+  await signIn(page, ann);
+  await undoAllButtons(transactionWith(page, "1 deleted")).click();
+  await confirm(page, 1, 0, 0);
+  assert.deepEqual((await admin.send("GET", "tree/team/key?with=acl")).znodes[0].acl, team);
+});
+
 test("a filter finds a mistake among heartbeats, and the log has it when the memory does not", async (t) => {
   const { server, ann, bob } = await startShop(t, "--history-bytes=1MiB");
   const [anns, bobs] = [ann, bob].map((token) => new Client(server.http, token));

@@ -86,10 +86,13 @@ pub(crate) fn masked(entry: AclEntry) -> String {
     }
 }
 
-/// Whether the ACL has a masked digest: servers show `x` to clients without the permission ADMIN.
+/// Whether the entry is a masked digest: servers show `x` to clients without the permission ADMIN.
+pub(crate) fn is_masked(entry: &AclEntry) -> bool {
+    entry.scheme == "digest" && entry.id.ends_with(":x")
+}
+
 pub(crate) fn has_masked_digest(acl: &Acl) -> bool {
-    let is_masked = |id: &str| id.rsplit_once(':').is_some_and(|(_, digest)| digest == "x");
-    acl.0.iter().any(|entry| entry.scheme == "digest" && is_masked(&entry.id))
+    acl.0.iter().any(is_masked)
 }
 
 pub(crate) fn issuer_of<'a>(scheme: &str, id: &'a str) -> Option<&'a str> {

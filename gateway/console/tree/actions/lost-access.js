@@ -7,7 +7,7 @@
 import { account } from "../../account/account.js";
 import { ignore } from "../../api/request.js";
 import { getTree } from "../../api/znodes.js";
-import { areSame, beyond, grantsOf, isPrivate, OPEN, protects } from "../../data/acls.js";
+import { areSame, beyond, grantsOf, hasHiddenDigest, isPrivate, OPEN, protects } from "../../data/acls.js";
 import { isWithin, lineageOf, parentOf } from "../../data/paths.js";
 import { readSubtrees } from "./subtrees.js";
 
@@ -74,13 +74,14 @@ export async function withoutLostAccess(top, earlier, present, changes) {
     let acl = then;
     if (!areSame(last.acl, then)) {
       // Users who came after the earlier state may have left the parent since the deletion. If these were all the
-      // owners, those of the parent take their place. A znode that was open follows a later protection.
+      // owners, those of the parent take their place. A znode that stayed open follows a later protection.
       const parentLater = undeleted.get(parentOf(path)) ?? parentNow;
       const { parentsAcl } = last;
       const newcomers = parentsAcl && without(parentsAcl, isUnowned(then) ? [] : then);
       const isProtectedSince = isProtected && parentsAcl && parentLater && hasClosed(parentsAcl, parentLater);
       let later = afterParents(last.acl, newcomers, parentLater);
-      if (isUnowned(then) && isProtectedSince && !protects(last.acl)) later = grantsOf(parentLater);
+      const stayedOpen = isUnowned(then) && beyond(then, last.acl).length === 0 && !protects(last.acl);
+      if (stayedOpen && isProtectedSince) later = grantsOf(parentLater);
       if (hasLostOwners(last.acl, later)) later = [...later, ...ownersOf(parentLater ?? [])];
       undeleted.set(path, later);
       const mayHandOver =
@@ -100,9 +101,11 @@ export async function withoutLostAccess(top, earlier, present, changes) {
     const own = acl;
     acl = afterParents(own, parent?.acl, parentNow);
     checkOwners(path, own, acl, parentNow ?? []);
-    after.set(path, acl);
     if (!areSame(acl, then)) narrowed.push(path);
-    return { ...znode, acl };
+    const isHiddenAnew = hasHiddenDigest({ acl }) && !hasHiddenDigest(znode);
+    const written = isHiddenAnew ? withoutHiddenDigests(acl, isProtected ? parentNow : undefined) : acl;
+    after.set(path, written ?? acl);
+    return { ...znode, acl: written };
   });
   return { znodes, narrowed };
 }
@@ -280,7 +283,7 @@ function withParentsChanges(acl, before, after, isProtected) {
   // Whoever may no longer read the znode must not be able to take it over.
   if (closes) lost.push(...beyond(OPEN, after));
   const rest = without(acl, lost);
-  const hasFollowedParent = isClosed && areSame(acl, grantsOf(before));
+  const hasFollowedParent = (isProtected || (closes && hasLostOwners(acl, rest))) && areSame(acl, grantsOf(before));
   const wasEverybodys = (isEverybodys(acl) && !hasAdministrator(rest)) || (!isPrivate(acl) && grantsNothing(rest));
   if (!areSame(rest, acl) && (hasFollowedParent || wasEverybodys)) return grantsOf(after);
   return withFormerPublic(rest, acl, after);
@@ -295,7 +298,8 @@ const publicOf = (acl) => acl.filter(({ scheme }) => scheme === "world");
  */
 function withFormerPublic(rest, acl, later) {
   const entries = rest.map((entry) => ({ ...entry }));
-  for (const kept of beyond(withoutNewcomers(later, publicOf(acl)), rest)) {
+  for (const kept of withoutNewcomers(later, publicOf(acl))) {
+    if (beyond([kept], entries).length === 0) continue;
     const entry = entries.find(({ scheme, id }) => scheme === kept.scheme && id === kept.id);
     if (entry) entry.perms = [..."cdrwa"].filter((letter) => (entry.perms + kept.perms).includes(letter)).join("");
     else entries.push(kept);
@@ -326,6 +330,17 @@ function withCallersIdentities(acl) {
   const perms = callers.map((entry) => entry.perms).join("");
   const personal = own.filter(({ scheme }) => ["jwt", "x509", "sasl"].includes(scheme));
   return [...acl, ...personal.map(({ scheme, id }) => ({ scheme, id, perms }))];
+}
+
+/**
+ * A later ACL may have digests that the caller cannot see, and so cannot write. Returns nothing if the znode can inherit
+ * them. Otherwise it comes back without them, unless they are its only owners: these stay, and the undo is refused.
+ * @param {Entries} acl @param {Entries | undefined} protectedParent
+ */
+function withoutHiddenDigests(acl, protectedParent) {
+  if (protectedParent && areSame(acl, grantsOf(protectedParent))) return undefined;
+  const rest = acl.filter((entry) => !hasHiddenDigest({ acl: [entry] }));
+  return hasLostOwners(acl, rest) ? acl : rest;
 }
 
 /**

@@ -480,6 +480,12 @@ fn public_znode_comes_back_for_those_whom_its_parent_still_names() {
     let cases = [
         ("ALL:cdrwa", "access add KEY @eve:cdrwa; delete KEY; protect TOP ANN,BOB --yes", "ANN,BOB"),
         ("ALL:cdrwa", "protect KEY ANN --yes; delete KEY; protect TOP ANN,BOB --yes", "ANN,subtree:protected:"),
+        (
+            "ALL:cdrwa",
+            "protect TOP ANN,BOB,ALL:r --yes; setAcl KEY ANN,@web:rw; delete KEY; access remove TOP ALL",
+            "ANN,@web:rw",
+        ),
+        ("BOB,ALL:cdrwa", "delete KEY; protect TOP ANN,ALL:r --yes", "BOB,ALL:r,ANN"),
         ("ANN,ALL:r", "delete KEY; protect TOP ANN,@bob:r --yes", "ANN,@bob:r"),
         ("ANN,BOB,ALL:r", "setAcl KEY ANN,ALL:r; delete KEY; setAcl TOP ANN", "ANN"),
         ("ANN,@bob:r,ALL:r", "setAcl KEY ANN,ALL:r; delete KEY", "ANN,ALL:r"),
@@ -496,6 +502,39 @@ fn public_znode_comes_back_for_those_whom_its_parent_still_names() {
         run(&format!("{later}; undo TOP --at {} --yes", admin.last_zxid()));
         let acl_of = |suffix: &str| admin.ok(&format!("getAcl /{number}{suffix}"));
         assert_eq!(acl_of("/key"), acl_of(".expected"), "{later}");
+    }
+}
+
+#[test]
+fn closed_parent_gives_a_znode_no_more_than_the_public_had_and_no_masked_digest() {
+    let Shop { server, files, ann, .. } = &Shop::start();
+    let admin = &Terminal::with_token(server, files, "tom --tenant shop --scope znode:read,znode:write,tenant:admin");
+    let named = |text: &str| {
+        let text =
+            text.replace("TEAM", "DIGEST:cdrwa,@ann:cdrw").replace("DIGEST", "digest:adm:2jmj7l5rSw0yVb/vlWAYkK/YBwk=");
+        text.replace('@', "jwt:local/").replace("ALL", "world:anyone")
+    };
+    // The earlier ACL of the parent and of the znode, what closes the parent, and the ACL that the znode gets.
+    let cases = [
+        ("@ann:cdrwa,ALL:r", "setAcl TOP @ann:cdrwa,@bob:cdrwa", Some("@ann:cdrwa,@bob:r")),
+        ("ALL:cdrwa", "protect TOP TEAM --yes", Some("TEAM")),
+        ("ALL:cdrwa", "setAcl TOP DIGEST:r,@ann:cdrw,@bob:cdrwa", Some("@ann:cdrw,@bob:cdrwa")),
+        ("ALL:cdrwa", "setAcl TOP TEAM", None),
+    ];
+    for (number, (acl, later, expected)) in cases.into_iter().enumerate() {
+        let run = |commands: &str| admin.ok(&named(commands).replace("TOP", &format!("/{number}")));
+        for path in ["TOP", "TOP/dir", "TOP/dir/key"] {
+            run(&format!("create {path} v {acl}"));
+        }
+        let undo = format!("undo /{number} --at {} --yes", admin.last_zxid());
+        run("deleteall TOP/dir --yes");
+        run(later);
+        let Some(expected) = expected else {
+            check(ann.run(&undo), 5, "also on its parent");
+            continue;
+        };
+        ann.ok(&undo);
+        assert_eq!(Vec::from_iter(run("getAcl TOP/dir/key").lines()).join(","), named(expected), "{later}");
     }
 }
 

@@ -44,7 +44,11 @@ pub(super) fn check_digests(created: &[ImportedZnode]) -> Result<(), Failure> {
     let Some(masked) = created.iter().find(|znode| znode.acl.as_ref().is_some_and(has_masked_digest)) else {
         return Ok(());
     };
-    let message = format!("the ACL of {} has digests that you may not see: to restore it, you need ADMIN", masked.path);
+    let message = format!(
+        "the ACL of {} has digests that you may not see: to restore it, you need ADMIN, and also on its parent if that \
+         was closed since",
+        masked.path
+    );
     Err(Error::new(Reason::NoAuth, message).into())
 }
 

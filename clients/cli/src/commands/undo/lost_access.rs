@@ -18,7 +18,7 @@ use quorate_client::{Acl, AclEntry, Identity, Perms, Stat, TreeNode};
 
 use super::last_acls::{Deletion, LastAcls};
 use super::past_znodes::Parent;
-use crate::acl_entries::{beyond, for_descendants, is_personal, is_stricter, names};
+use crate::acl_entries::{beyond, for_descendants, has_masked_digest, is_masked, is_personal, is_stricter, names};
 use crate::commands::apply::present::Present;
 use crate::exit::Failure;
 use crate::exposure::{grants_all, lineage_of, parent_of};
@@ -94,11 +94,12 @@ impl LostAccess<'_> {
                 let rest = self.after_parents(acl.clone(), znode, &before.acl, place);
                 acl = self.with_an_owner(rest, &acl, after).ok_or_else(|| no_owner_left(znode))?;
             }
-            coming.insert(znode.path.clone(), (as_parent, acl.clone()));
             if acl != then {
                 narrowed.insert(znode.path.clone());
             }
-            znode.acl = Some(acl);
+            let is_masked_anew = has_masked_digest(&acl) && !has_masked_digest(&then);
+            znode.acl = if is_masked_anew { without_masked_digests(&acl, place) } else { Some(acl.clone()) };
+            coming.insert(znode.path.clone(), (as_parent, znode.acl.clone().unwrap_or(acl)));
         }
         Ok(narrowed)
     }
@@ -114,12 +115,13 @@ impl LostAccess<'_> {
     }
 
     /// The last ACL of a znode, without the users who came after the earlier state and have left the parent since the
-    /// deletion. If these were all its owners, those of the parent take their place. A znode that was open follows a
+    /// deletion. If these were all its owners, those of the parent take their place. A znode that stayed open follows a
     /// later protection.
     fn without_leavers(&self, own: &Deletion, then: &Acl, znode: &TreeNode, place: Option<Place<'_>>) -> Acl {
         let (Some(place), Some(parents_acl)) = (place, &own.parents_acl) else { return own.acl.clone() };
         let is_protected_since = place.is_protected && has_closed(parents_acl, place.after);
-        if is_unowned(then) && is_protected_since && !own.acl.is_for_subtree() {
+        let stayed_open = is_unowned(then) && !is_stricter(&own.acl, then) && !own.acl.is_for_subtree();
+        if stayed_open && is_protected_since {
             return for_descendants(place.after);
         }
         let earlier_users = if is_unowned(then) && own.acl != *then { &[] } else { then.0.as_slice() };
@@ -230,7 +232,8 @@ impl LostAccess<'_> {
             lost.extend(beyond(&Acl::open(), after));
         }
         let rest = without(&acl, &lost);
-        let has_followed_parent = is_closed && acl == for_descendants(before);
+        let may_follow = is_protected || closes && has_lost_owners(&rest, &acl);
+        let has_followed_parent = may_follow && acl == for_descendants(before);
         let was_everybodys = grants_all(&acl, Perms::ADMIN) && !has_administrator(&rest)
             || grants_all(&acl, Perms::READ) && grants_nothing(&rest);
         if rest != acl && (has_followed_parent || was_everybodys) {
@@ -327,7 +330,10 @@ fn public_of(acl: &Acl) -> Acl {
 
 /// `rest` is what is left of `acl`. The users of the `later` ACL keep what they could do as part of the public.
 fn with_former_public(mut rest: Acl, acl: &Acl, later: &Acl) -> Acl {
-    for kept in Vec::from_iter(beyond(&without_newcomers(later, &public_of(acl)), &rest)) {
+    for kept in without_newcomers(later, &public_of(acl)).0 {
+        if !is_stricter(&rest, &Acl(vec![kept.clone()])) {
+            continue;
+        }
         match rest.0.iter_mut().find(|entry| entry.scheme == kept.scheme && entry.id == kept.id) {
             Some(entry) => entry.perms.0 |= kept.perms.0,
             None => rest.0.push(kept),
@@ -345,6 +351,16 @@ fn without_mere_public(acl: &Acl, last: &Acl) -> Acl {
             || last.0.iter().chain(&beyond_public).any(|other| names(other, &entry.scheme, &entry.id))
     };
     Acl(acl.0.iter().filter(is_needed).cloned().collect())
+}
+
+/// A later ACL may have digests that the caller cannot see, and so cannot write. Returns `None` if the znode can inherit
+/// them. Otherwise it comes back without them, unless they are its only owners: these stay, and the undo is refused.
+fn without_masked_digests(acl: &Acl, place: Option<Place<'_>>) -> Option<Acl> {
+    if place.is_some_and(|place| place.is_protected && *acl == for_descendants(place.after)) {
+        return None;
+    }
+    let rest = Acl(acl.0.iter().filter(|entry| !is_masked(entry)).cloned().collect());
+    Some(if has_lost_owners(&rest, acl) { acl.clone() } else { rest })
 }
 
 /// Anyone may have created a znode again, so the ACL that follows from it must grant nothing beyond the `earlier` one.
