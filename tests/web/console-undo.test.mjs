@@ -330,14 +330,37 @@ test("an open znode inherits the digests of a later protection, which the caller
     { scheme: "digest", id: "adm:2jmj7l5rSw0yVb/vlWAYkK/YBwk=", perms: "cdrwa" },
     { scheme: "jwt", id: "local/ann", perms: "cdrw" },
   ];
-  await admin.put({ "/team/key": "v" });
-  await admin.delete("/team/key");
+  const own = [{ scheme: "jwt", id: "local/ann", perms: "cdrwa" }];
+  const paths = ["/team/dir", "/team/dir/own", "/team/dir/own/key"];
+  await admin.put({ "/team/dir/own/key": "v" });
+  await admin.send("PUT", "acls/team/dir/own", { acl: own });
+  await admin.multi(paths.toReversed().map((path) => ({ op: "delete", path })));
   await admin.send("PUT", "acls/team", { acl: [...team, { scheme: "subtree", id: "protected", perms: "" }] });
+  const page = await openConsole(t, server.http, "#/tree/team?tab=history");
+  await signIn(page, ann);
+  await undoAllButtons(transactionWith(page, "3 deleted")).click();
+  await confirm(page, 3, 0, 0);
+  const acls = (await admin.send("GET", "tree/team/dir?with=acl")).znodes.map(({ acl }) => acl);
+  assert.deepEqual(acls, [team, own, own]);
+});
+
+test("a removed password stays removed, although the caller sees only its name in the parent", async (t) => {
+  const { server, ann, mint } = await startShop(t);
+  const admin = new Client(server.http, mint("tom", "znode:read,znode:write,tenant:admin", "--tenant", "shop"));
+  const user = (name, perms) => ({ scheme: "jwt", id: `local/${name}`, perms });
+  const web = { scheme: "digest", id: "web:2jmj7l5rSw0yVb/vlWAYkK/YBwk=", perms: "r" };
+  const team = [user("bob", "cdrwa"), user("ann", "cdrw")];
+  await admin.multi([
+    { op: "create", path: "/team", acl: [...team, web] },
+    { op: "create", path: "/team/key", acl: [user("ann", "cdrwa"), web] },
+  ]);
+  await admin.delete("/team/key");
+  await admin.send("PUT", "acls/team", { acl: team });
   const page = await openConsole(t, server.http, "#/tree/team?tab=history");
   await signIn(page, ann);
   await undoAllButtons(transactionWith(page, "1 deleted")).click();
   await confirm(page, 1, 0, 0);
-  assert.deepEqual((await admin.send("GET", "tree/team/key?with=acl")).znodes[0].acl, team);
+  assert.deepEqual((await admin.send("GET", "tree/team/key?with=acl")).znodes[0].acl, [user("ann", "cdrwa")]);
 });
 
 test("a filter finds a mistake among heartbeats, and the log has it when the memory does not", async (t) => {

@@ -36,10 +36,19 @@ export function areSame(one, other) {
   return ones.size === others.size && [...ones].every((line) => others.has(line));
 }
 
+/**
+ * Whether two entries may be for the same user. Of a hidden digest, only the name is known.
+ * @param {Api.AclEntry} one @param {Api.AclEntry} other
+ */
+export function haveSameUser(one, other) {
+  const userOf = hasHiddenDigest({ acl: [one, other] }) ? (id = "") => id.split(":")[0] : (id = "") => id;
+  return one.scheme === other.scheme && userOf(one.id) === userOf(other.id);
+}
+
 /** What `acl` grants, but `other` does not. @param {Entries} acl @param {Entries} other @returns {Entries} */
 export function beyond(acl, other) {
   return grantsOf(acl).flatMap((entry) => {
-    const same = other.filter(({ scheme, id }) => scheme === "world" || (scheme === entry.scheme && id === entry.id));
+    const same = other.filter((found) => found.scheme === "world" || haveSameUser(found, entry));
     const perms = [...entry.perms].filter((letter) => !same.some((one) => one.perms.includes(letter))).join("");
     return perms ? [{ ...entry, perms }] : [];
   });

@@ -7,14 +7,24 @@
 import { account } from "../../account/account.js";
 import { ignore } from "../../api/request.js";
 import { getTree } from "../../api/znodes.js";
-import { areSame, beyond, grantsOf, hasHiddenDigest, isPrivate, OPEN, protects } from "../../data/acls.js";
+import {
+  areSame,
+  beyond,
+  grantsOf,
+  hasHiddenDigest,
+  haveSameUser,
+  isPrivate,
+  OPEN,
+  protects,
+} from "../../data/acls.js";
 import { isWithin, lineageOf, parentOf } from "../../data/paths.js";
 import { readSubtrees } from "./subtrees.js";
 
 /** @import { Entries } from "../../data/acls.js" */
 
 /**
- * Returns the earlier znodes with the ACLs that they may come back with, and the paths whose ACLs are narrower.
+ * Returns the earlier znodes with the ACLs that they may come back with, the paths whose ACLs are narrower, and the
+ * `heirs`, which have to inherit their ACLs because the caller may not see the digests in them.
  * @param {string} top
  * @param {Api.TreeNode[]} earlier Parents first, with the ancestors of the top as far as they are known.
  * @param {Map<string, { acl: Entries | undefined, czxid: string | undefined }>} present With the top's ancestors.
@@ -51,6 +61,8 @@ export async function withoutLostAccess(top, earlier, present, changes) {
   const undeleted = new Map();
   /** @type {string[]} */
   const narrowed = [];
+  /** @type {Set<string>} */
+  const heirs = new Set();
   const znodes = earlier.map((znode) => {
     const { path, stat, acl: then = OPEN } = znode;
     const ends = endsOf(znode);
@@ -102,12 +114,19 @@ export async function withoutLostAccess(top, earlier, present, changes) {
     acl = afterParents(own, parent?.acl, parentNow);
     checkOwners(path, own, acl, parentNow ?? []);
     if (!areSame(acl, then)) narrowed.push(path);
-    const isHiddenAnew = hasHiddenDigest({ acl }) && !hasHiddenDigest(znode);
-    const written = isHiddenAnew ? withoutHiddenDigests(acl, isProtected ? parentNow : undefined) : acl;
-    after.set(path, written ?? acl);
-    return { ...znode, acl: written };
+    if (hasHiddenDigest({ acl }) && !hasHiddenDigest(znode)) {
+      const inherited = isProtected && parentNow && grantsOf(parentNow);
+      if (inherited && (areSame(acl, inherited) || isUnowned(then))) {
+        heirs.add(path);
+        acl = inherited;
+      } else {
+        acl = withoutHiddenDigests(acl);
+      }
+    }
+    after.set(path, acl);
+    return { ...znode, acl };
   });
-  return { znodes, narrowed };
+  return { znodes, narrowed, heirs };
 }
 
 /**
@@ -242,9 +261,7 @@ function sharesAnOwner(earlier, other) {
   const letter = ["a", "w"].find((one) => earlier.some(({ perms }) => perms.includes(one))) ?? "r";
   const owners = (/** @type {Entries} */ acl) => acl.filter(({ perms }) => perms.includes(letter));
   return owners(earlier).some((old) =>
-    owners(other).some(
-      ({ scheme, id }) => old.scheme === "world" || scheme === "world" || (scheme === old.scheme && id === old.id),
-    ),
+    owners(other).some((one) => old.scheme === "world" || one.scheme === "world" || haveSameUser(one, old)),
   );
 }
 
@@ -314,8 +331,8 @@ function withFormerPublic(rest, acl, later) {
 function withoutMerePublic(acl, last) {
   const named = [...last, ...beyond(acl, publicOf(acl))];
   return acl.filter(
-    ({ scheme, id, perms }) =>
-      ["world", "subtree"].includes(scheme) || !perms || named.some((one) => one.scheme === scheme && one.id === id),
+    (entry) =>
+      ["world", "subtree"].includes(entry.scheme) || !entry.perms || named.some((one) => haveSameUser(one, entry)),
   );
 }
 
@@ -333,12 +350,11 @@ function withCallersIdentities(acl) {
 }
 
 /**
- * A later ACL may have digests that the caller cannot see, and so cannot write. Returns nothing if the znode can inherit
- * them. Otherwise it comes back without them, unless they are its only owners: these stay, and the undo is refused.
- * @param {Entries} acl @param {Entries | undefined} protectedParent
+ * A later ACL may have digests that the caller cannot see, and so cannot write. If they are its only owners, they stay,
+ * and the undo is refused.
+ * @param {Entries} acl
  */
-function withoutHiddenDigests(acl, protectedParent) {
-  if (protectedParent && areSame(acl, grantsOf(protectedParent))) return undefined;
+function withoutHiddenDigests(acl) {
   const rest = acl.filter((entry) => !hasHiddenDigest({ acl: [entry] }));
   return hasLostOwners(acl, rest) ? acl : rest;
 }
@@ -354,7 +370,7 @@ function withoutNewcomers(acl, earlier) {
 /** @param {Entries} acl @param {Entries} lost */
 function without(acl, lost) {
   return acl.flatMap((entry) => {
-    const same = lost.filter(({ scheme, id }) => scheme === entry.scheme && id === entry.id);
+    const same = lost.filter((one) => haveSameUser(one, entry));
     const perms = [...entry.perms].filter((letter) => !same.some((one) => one.perms.includes(letter))).join("");
     return perms || !entry.perms ? [{ ...entry, perms }] : [];
   });

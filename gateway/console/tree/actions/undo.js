@@ -221,7 +221,8 @@ function exposes(present, { acl: then = OPEN }, at) {
   if (!isPrivate(then)) return false;
   // The administrators of the same znode have chosen its further readers. Anyone may have created a new one.
   if (BigInt(present.stat.czxid) <= at) return !isPrivate(now);
-  return hasHiddenDigest(present) || beyond(now, then).some(({ perms }) => perms.includes("r"));
+  const known = then.filter((entry) => !hasHiddenDigest({ acl: [entry] }));
+  return hasHiddenDigest(present) || beyond(now, known).some(({ perms }) => perms.includes("r"));
 }
 
 /**
@@ -244,8 +245,9 @@ async function withAncestors(top, at, subtree, needed, present, changes, { place
   const existing = new Map([...places, ...present].map(([path, { acl }]) => [path, { acl, czxid: czxidOf(path) }]));
   const isNewParent = nearest !== top && BigInt(czxidOf(nearest) ?? 0) > at;
   const ofNewParent = isNewParent ? await changesAfter(nearest, at, { recursive: false }) : [];
-  const { znodes, narrowed } = await withoutLostAccess(top, earlier, existing, changes.concat(ofNewParent));
+  const { znodes, narrowed, heirs } = await withoutLostAccess(top, earlier, existing, changes.concat(ofNewParent));
   const copies = await portable(znodes, { keepsInDoubt: true });
+  for (const copy of copies.filter(({ path }) => heirs.has(path))) copy.acl = undefined;
   return { wanted: copies.filter(({ path }) => isWithin(path, top) || missing.includes(path)), narrowed };
 }
 

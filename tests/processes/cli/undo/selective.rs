@@ -536,6 +536,13 @@ fn closed_parent_gives_a_znode_no_more_than_the_public_had_and_no_masked_digest(
         ann.ok(&undo);
         assert_eq!(Vec::from_iter(run("getAcl TOP/dir/key").lines()).join(","), named(expected), "{later}");
     }
+
+    // The protection begins above the chroot, and gets a further user after the deletion.
+    admin.ok("put /top/dir/key v");
+    let start = admin.last_zxid();
+    admin.all_ok(&[&named("protect /top TEAM --yes"), "delete /top/dir/key", &named("access add /top @eve:r")]);
+    ann.ok(&format!("--chroot /top/dir undo / --at {start} --yes"));
+    assert_eq!(admin.ok("getAcl /top/dir/key"), admin.ok("getAcl /top/dir"));
 }
 
 #[test]

@@ -158,7 +158,9 @@ impl Earlier {
             Err(error) if error.reason() == Reason::Unimplemented => Vec::new(),
             caller => caller?.identities().to_vec(),
         };
-        let lost_access = LostAccess { last: &last_acls, caller: &caller, keeps_owners: self.keeps_owners };
+        let is_all_protected = State::Present.acls_above(client, "/").await?.iter().flatten().any(Acl::is_for_subtree);
+        let lost_access =
+            LostAccess { last: &last_acls, caller: &caller, keeps_owners: self.keeps_owners, is_all_protected };
         self.narrowed = lost_access.take_away(&mut znodes, &past.parents, present)?;
 
         let highest = znodes.first().map_or(top, |znode| &znode.path);

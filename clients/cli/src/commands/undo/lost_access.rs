@@ -30,6 +30,8 @@ pub(super) struct LostAccess<'a> {
     pub(super) caller: &'a [Identity],
     /// Whether a znode that would lose all its owners keeps them. Otherwise the undo is refused.
     pub(super) keeps_owners: bool,
+    /// Whether a protected subtree begins above the chroot.
+    pub(super) is_all_protected: bool,
 }
 
 /// The parent of a znode that comes back.
@@ -74,7 +76,8 @@ impl LostAccess<'_> {
             let place = parents.get(&znode.path).zip(acl_after(parent)).map(|(before, after)| Place {
                 before,
                 after,
-                is_protected: lineage_of(parent).filter_map(acl_after).any(Acl::is_for_subtree),
+                is_protected: self.is_all_protected
+                    || lineage_of(parent).filter_map(acl_after).any(Acl::is_for_subtree),
                 is_new: stat.is_some_and(|stat| stat.czxid != before.stat.czxid),
             });
             let mut acl = then.clone();
@@ -98,8 +101,9 @@ impl LostAccess<'_> {
                 narrowed.insert(znode.path.clone());
             }
             let is_masked_anew = has_masked_digest(&acl) && !has_masked_digest(&then);
-            znode.acl = if is_masked_anew { without_masked_digests(&acl, place) } else { Some(acl.clone()) };
-            coming.insert(znode.path.clone(), (as_parent, znode.acl.clone().unwrap_or(acl)));
+            znode.acl = if is_masked_anew { without_masked_digests(&acl, &then, place) } else { Some(acl.clone()) };
+            let inherited = place.map_or(acl, |place| for_descendants(place.after));
+            coming.insert(znode.path.clone(), (as_parent, znode.acl.clone().unwrap_or(inherited)));
         }
         Ok(narrowed)
     }
@@ -354,9 +358,10 @@ fn without_mere_public(acl: &Acl, last: &Acl) -> Acl {
 }
 
 /// A later ACL may have digests that the caller cannot see, and so cannot write. Returns `None` if the znode can inherit
-/// them. Otherwise it comes back without them, unless they are its only owners: these stay, and the undo is refused.
-fn without_masked_digests(acl: &Acl, place: Option<Place<'_>>) -> Option<Acl> {
-    if place.is_some_and(|place| place.is_protected && *acl == for_descendants(place.after)) {
+/// them: it is to get its parent's ACL, or was open `then`. Otherwise it comes back without them, unless they are its
+/// only owners: these stay, and the undo is refused.
+fn without_masked_digests(acl: &Acl, then: &Acl, place: Option<Place<'_>>) -> Option<Acl> {
+    if place.is_some_and(|place| place.is_protected && (*acl == for_descendants(place.after) || is_unowned(then))) {
         return None;
     }
     let rest = Acl(acl.0.iter().filter(|entry| !is_masked(entry)).cloned().collect());
