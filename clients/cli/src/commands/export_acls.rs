@@ -21,12 +21,17 @@ impl OpenAcls {
 
     /// Removes the open ACL from a znode outside of protected subtrees. Takes the znodes in the order of their stream.
     pub(super) fn omit_default(&mut self, node: &mut TreeNode) {
+        if self.has_default(node) {
+            node.acl = None;
+        }
+    }
+
+    /// Whether [`Self::omit_default`] would remove the ACL.
+    pub(super) fn has_default(&mut self, node: &TreeNode) -> bool {
         self.protected.take_if(|top| !is_at_or_below(&node.path, top));
         if self.protected.is_none() && node.acl.as_ref().is_some_and(Acl::is_for_subtree) {
             self.protected = Some(node.path.clone());
         }
-        if self.protected.is_none() && node.acl == Some(Acl::open()) {
-            node.acl = None;
-        }
+        self.protected.is_none() && node.acl == Some(Acl::open())
     }
 }

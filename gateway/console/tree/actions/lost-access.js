@@ -13,6 +13,7 @@ import {
   grantsOf,
   hasHiddenDigest,
   haveSameUser,
+  isOpen,
   isPrivate,
   OPEN,
   protects,
@@ -116,7 +117,8 @@ export async function withoutLostAccess(top, earlier, present, changes) {
     if (!areSame(acl, then)) narrowed.push(path);
     if (hasHiddenDigest({ acl }) && !hasHiddenDigest(znode)) {
       const inherited = isProtected && parentNow && grantsOf(parentNow);
-      if (inherited && (areSame(acl, inherited) || isUnowned(then))) {
+      const wasProtected = ["/", ...lineageOf(path)].some((above) => protects(byPath.get(above)?.acl));
+      if (inherited && (areSame(acl, inherited) || (isOpen(then) && !wasProtected))) {
         heirs.add(path);
         acl = inherited;
       } else {
@@ -271,7 +273,7 @@ function sharesAnOwner(earlier, other) {
  */
 function withLastReaders(then, last) {
   if (beyond(then, last).length === 0 || !isPrivate(last)) return then;
-  return [...withCallersIdentities(grantsOf(last)), ...then.filter(({ scheme }) => scheme === "subtree")];
+  return withProtectionOf(withCallersIdentities(grantsOf(last)), then);
 }
 
 /**
@@ -284,7 +286,7 @@ function withOwnChanges(then, last) {
   if (isUnowned(then)) return last;
   const left = without(then, beyond(then, withCallersIdentities(last)));
   const rest = withFormerPublic(left, then, last);
-  return gainsProtection ? [...rest, ...last.filter(({ scheme }) => scheme === "subtree")] : rest;
+  return gainsProtection ? withProtectionOf(rest, last) : rest;
 }
 
 /**
@@ -302,9 +304,12 @@ function withParentsChanges(acl, before, after, isProtected) {
   const rest = without(acl, lost);
   const hasFollowedParent = (isProtected || (closes && hasLostOwners(acl, rest))) && areSame(acl, grantsOf(before));
   const wasEverybodys = (isEverybodys(acl) && !hasAdministrator(rest)) || (!isPrivate(acl) && grantsNothing(rest));
-  if (!areSame(rest, acl) && (hasFollowedParent || wasEverybodys)) return grantsOf(after);
+  if (!areSame(rest, acl) && (hasFollowedParent || wasEverybodys)) return withProtectionOf(grantsOf(after), acl);
   return withFormerPublic(rest, acl, after);
 }
+
+/** @param {Entries} acl @param {Entries} other */
+const withProtectionOf = (acl, other) => [...acl, ...other.filter(({ scheme }) => scheme === "subtree")];
 
 /** @param {Entries} acl */
 const publicOf = (acl) => acl.filter(({ scheme }) => scheme === "world");

@@ -485,6 +485,7 @@ fn public_znode_comes_back_for_those_whom_its_parent_still_names() {
             "protect TOP ANN,BOB,ALL:r --yes; setAcl KEY ANN,@web:rw; delete KEY; access remove TOP ALL",
             "ANN,@web:rw",
         ),
+        ("ALL:r,subtree:protected:", "delete KEY; setAcl TOP ANN", "ANN,subtree:protected:"),
         ("BOB,ALL:cdrwa", "delete KEY; protect TOP ANN,ALL:r --yes", "BOB,ALL:r,ANN"),
         ("ANN,ALL:r", "delete KEY; protect TOP ANN,@bob:r --yes", "ANN,@bob:r"),
         ("ANN,BOB,ALL:r", "setAcl KEY ANN,ALL:r; delete KEY; setAcl TOP ANN", "ANN"),
@@ -542,7 +543,18 @@ fn closed_parent_gives_a_znode_no_more_than_the_public_had_and_no_masked_digest(
     let start = admin.last_zxid();
     admin.all_ok(&[&named("protect /top TEAM --yes"), "delete /top/dir/key", &named("access add /top @eve:r")]);
     ann.ok(&format!("--chroot /top/dir undo / --at {start} --yes"));
-    assert_eq!(admin.ok("getAcl /top/dir/key"), admin.ok("getAcl /top/dir"));
+    let inherited = admin.ok("getAcl /top/dir");
+    assert_eq!(admin.ok("getAcl /top/dir/key"), inherited);
+    admin.ok("deleteall /top/dir --yes");
+    ann.ok(&format!("--chroot /top/dir undo / --at {start} --yes"));
+    assert_eq!(admin.ok("getAcl /top/dir/key"), inherited);
+
+    // A part that was opened on purpose inherits nothing.
+    admin.ok("create /top/open v world:anyone:cdrwa");
+    let start = admin.last_zxid();
+    admin.all_ok(&[&named("setAcl /top/open @bob:cdrwa,DIGEST:w,ALL:r"), "delete /top/open"]);
+    ann.ok(&format!("undo /top/open --at {start} --yes"));
+    assert_eq!(admin.ok("getAcl /top/open"), named("@bob:cdrwa\nALL:r\n"));
 }
 
 #[test]

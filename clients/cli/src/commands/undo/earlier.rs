@@ -158,16 +158,22 @@ impl Earlier {
             Err(error) if error.reason() == Reason::Unimplemented => Vec::new(),
             caller => caller?.identities().to_vec(),
         };
-        let is_all_protected = State::Present.acls_above(client, "/").await?.iter().flatten().any(Acl::is_for_subtree);
-        let lost_access =
-            LostAccess { last: &last_acls, caller: &caller, keeps_owners: self.keeps_owners, is_all_protected };
-        self.narrowed = lost_access.take_away(&mut znodes, &past.parents, present)?;
-
         let highest = znodes.first().map_or(top, |znode| &znode.path);
         // Below an ancestor that the caller may not read, an open znode may have been opened on purpose.
         let may_protect = |acl: &Option<Acl>| acl.as_ref().is_none_or(Acl::is_for_subtree);
         let was_protected = state.acls_above(client, highest).await?.iter().any(may_protect)
             || past.znodes.values().any(|znode| may_protect(&znode.acl));
+        let mut earlier_acls = OpenAcls::new(was_protected);
+        let merely_open = znodes.iter().filter(|znode| earlier_acls.has_default(znode));
+        let lost_access = LostAccess {
+            last: &last_acls,
+            caller: &caller,
+            keeps_owners: self.keeps_owners,
+            above_chroot: State::Present.acls_above(client, "/").await?,
+            merely_open: merely_open.map(|znode| znode.path.clone()).collect(),
+        };
+        self.narrowed = lost_access.take_away(&mut znodes, &past.parents, present)?;
+
         let mut open_acls = OpenAcls::new(was_protected);
         for znode in &mut znodes {
             open_acls.omit_default(znode);

@@ -30,8 +30,10 @@ pub(super) struct LostAccess<'a> {
     pub(super) caller: &'a [Identity],
     /// Whether a znode that would lose all its owners keeps them. Otherwise the undo is refused.
     pub(super) keeps_owners: bool,
-    /// Whether a protected subtree begins above the chroot.
-    pub(super) is_all_protected: bool,
+    /// The present ACLs; `None` for those that the caller may not see.
+    pub(super) above_chroot: Vec<Option<Acl>>,
+    /// The paths of the znodes that were open, and in no protected subtree.
+    pub(super) merely_open: BTreeSet<String>,
 }
 
 /// The parent of a znode that comes back.
@@ -71,13 +73,14 @@ impl LostAccess<'_> {
             }
             let parent = parent_of(&znode.path).unwrap_or("/");
             let acl_after = |path: &str| coming.get(path).map(|(_, acl)| acl).or_else(|| present.acl(path));
+            let acls_above =
+                || lineage_of(&znode.path).skip(1).map(acl_after).chain(self.above_chroot.iter().map(Option::as_ref));
             let coming_parent = coming.get(parent).map(|(parent, _)| parent);
             let stat = coming_parent.map(|it| &it.stat).or_else(|| present.stat(parent));
             let place = parents.get(&znode.path).zip(acl_after(parent)).map(|(before, after)| Place {
                 before,
                 after,
-                is_protected: self.is_all_protected
-                    || lineage_of(parent).filter_map(acl_after).any(Acl::is_for_subtree),
+                is_protected: acls_above().flatten().any(Acl::is_for_subtree),
                 is_new: stat.is_some_and(|stat| stat.czxid != before.stat.czxid),
             });
             let mut acl = then.clone();
@@ -100,8 +103,14 @@ impl LostAccess<'_> {
             if acl != then {
                 narrowed.insert(znode.path.clone());
             }
-            let is_masked_anew = has_masked_digest(&acl) && !has_masked_digest(&then);
-            znode.acl = if is_masked_anew { without_masked_digests(&acl, &then, place) } else { Some(acl.clone()) };
+            znode.acl = Some(acl.clone());
+            if has_masked_digest(&acl) && !has_masked_digest(&then) {
+                // The caller cannot write these digests of a later ACL, but the znode may be able to inherit them.
+                let may_be_protected = acls_above().any(|acl| acl.is_none_or(Acl::is_for_subtree));
+                let inherits = place.is_some_and(|place| place.is_protected && acl == for_descendants(place.after))
+                    || may_be_protected && self.merely_open.contains(&znode.path);
+                znode.acl = (!inherits).then(|| without_masked_digests(&acl));
+            }
             let inherited = place.map_or(acl, |place| for_descendants(place.after));
             coming.insert(znode.path.clone(), (as_parent, znode.acl.clone().unwrap_or(inherited)));
         }
@@ -113,9 +122,7 @@ impl LostAccess<'_> {
         if !is_stricter(last, &then) || grants_all(last, Perms::READ) {
             return then;
         }
-        let mut acl = self.with_callers_identities(&for_descendants(last));
-        acl.0.extend(then.0.into_iter().filter(|entry| entry.scheme == "subtree"));
-        acl
+        with_protection_of(self.with_callers_identities(&for_descendants(last)), &then)
     }
 
     /// The last ACL of a znode, without the users who came after the earlier state and have left the parent since the
@@ -164,11 +171,8 @@ impl LostAccess<'_> {
             return last.clone();
         }
         let rest = without(then, &Vec::from_iter(beyond(then, &self.with_callers_identities(last))));
-        let mut rest = with_former_public(rest, then, last);
-        if gains_protection {
-            rest.0.extend(last.0.iter().filter(|entry| entry.scheme == "subtree").cloned());
-        }
-        rest
+        let rest = with_former_public(rest, then, last);
+        if gains_protection { with_protection_of(rest, last) } else { rest }
     }
 
     /// Takes away what the later znodes at the same path did not grant.
@@ -241,7 +245,7 @@ impl LostAccess<'_> {
         let was_everybodys = grants_all(&acl, Perms::ADMIN) && !has_administrator(&rest)
             || grants_all(&acl, Perms::READ) && grants_nothing(&rest);
         if rest != acl && (has_followed_parent || was_everybodys) {
-            return for_descendants(after);
+            return with_protection_of(for_descendants(after), &acl);
         }
         with_former_public(rest, &acl, after)
     }
@@ -328,6 +332,11 @@ fn has_closed(before: &Acl, after: &Acl) -> bool {
     grants_all(before, Perms::READ) && !grants_all(after, Perms::READ)
 }
 
+fn with_protection_of(mut acl: Acl, other: &Acl) -> Acl {
+    acl.0.extend(other.0.iter().filter(|entry| entry.scheme == "subtree").cloned());
+    acl
+}
+
 fn public_of(acl: &Acl) -> Acl {
     Acl(acl.0.iter().filter(|entry| entry.scheme == "world").cloned().collect())
 }
@@ -357,15 +366,10 @@ fn without_mere_public(acl: &Acl, last: &Acl) -> Acl {
     Acl(acl.0.iter().filter(is_needed).cloned().collect())
 }
 
-/// A later ACL may have digests that the caller cannot see, and so cannot write. Returns `None` if the znode can inherit
-/// them: it is to get its parent's ACL, or was open `then`. Otherwise it comes back without them, unless they are its
-/// only owners: these stay, and the undo is refused.
-fn without_masked_digests(acl: &Acl, then: &Acl, place: Option<Place<'_>>) -> Option<Acl> {
-    if place.is_some_and(|place| place.is_protected && (*acl == for_descendants(place.after) || is_unowned(then))) {
-        return None;
-    }
+/// If masked digests are the only owners, they stay, and the undo is refused.
+fn without_masked_digests(acl: &Acl) -> Acl {
     let rest = Acl(acl.0.iter().filter(|entry| !is_masked(entry)).cloned().collect());
-    Some(if has_lost_owners(&rest, acl) { acl.clone() } else { rest })
+    if has_lost_owners(&rest, acl) { acl.clone() } else { rest }
 }
 
 /// Anyone may have created a znode again, so the ACL that follows from it must grant nothing beyond the `earlier` one.
