@@ -25,7 +25,8 @@ import { readSubtrees } from "./subtrees.js";
 
 /**
  * Returns the earlier znodes with the ACLs that they may come back with, the paths whose ACLs are narrower, and the
- * `heirs`, which have to inherit their ACLs because the caller may not see the digests in them.
+ * `heirs`, which have to inherit their ACLs because the caller may not see the digests in them. Those that cannot
+ * inherit come back `withoutDigests`.
  * @param {string} top
  * @param {Api.TreeNode[]} earlier Parents first, with the ancestors of the top as far as they are known.
  * @param {Map<string, { acl: Entries | undefined, czxid: string | undefined }>} present With the top's ancestors.
@@ -62,6 +63,8 @@ export async function withoutLostAccess(top, earlier, present, changes) {
   const undeleted = new Map();
   /** @type {string[]} */
   const narrowed = [];
+  /** @type {string[]} */
+  const withoutDigests = [];
   /** @type {Set<string>} */
   const heirs = new Set();
   const znodes = earlier.map((znode) => {
@@ -122,13 +125,14 @@ export async function withoutLostAccess(top, earlier, present, changes) {
         heirs.add(path);
         acl = inherited;
       } else {
+        withoutDigests.push(path);
         acl = withoutHiddenDigests(acl);
       }
     }
     after.set(path, acl);
     return { ...znode, acl };
   });
-  return { znodes, narrowed, heirs };
+  return { znodes, narrowed, heirs, withoutDigests };
 }
 
 /**

@@ -93,7 +93,15 @@ async function planUndo(top, at, withLater) {
     const isLasting = isPersistent(znode) || present.get(znode.path)?.stat.czxid === znode.stat.czxid;
     return isLasting && isChosen(znode.path) && isTouchable(znode.path);
   });
-  const { wanted, narrowed } = await withAncestors(top, at, then.znodes, needed, present, changes, above);
+  const { wanted, narrowed, withoutDigests } = await withAncestors(
+    top,
+    at,
+    then.znodes,
+    needed,
+    present,
+    changes,
+    above,
+  );
   const pairs = wanted.map((after) => ({ path: after.path, before: present.get(after.path), after }));
   const created = pairs.filter(({ before }) => !before);
   const changed = pairs.filter(({ path, before, after }) => before && isChosen(path) && takesValue(before, after));
@@ -137,6 +145,7 @@ async function planUndo(top, at, withLater) {
       note("warn", `Znodes outside of ${top} were changed in the same transaction. They will stay as they are.`),
     listNote("warn", "These look like queues, in which waiting jobs will go and finished ones return:", [...queues]),
     listNote("accent", "These will come back without the access that was taken away since:", narrowed),
+    listNote("warn", "These will lack passwords that you may not see. Their owners can add them:", withoutDigests),
     listNote("accent", "These will stay, because a znode below them stays:", staying.map(pathOf)),
     listNote("warn", "These were created again as another kind of znode, which they keep:", blocked.map(pathOf)),
     hidden > 0 &&
@@ -231,7 +240,7 @@ function exposes(present, { acl: then = OPEN }, at) {
  * @param {Znodes} present @param {Api.PastChange[]} changes @param {Awaited<ReturnType<typeof placesAbove>>} above
  */
 async function withAncestors(top, at, subtree, needed, present, changes, { places, missing }) {
-  if (needed.length === 0) return { wanted: [], narrowed: [] };
+  if (needed.length === 0) return { wanted: [], narrowed: [], withoutDigests: [] };
   const nearest = present.has(top) ? top : parentOf(missing[0] ?? top);
   // The ancestors that still exist tell whether the top was in a protected subtree.
   const ancestors = [];
@@ -245,10 +254,10 @@ async function withAncestors(top, at, subtree, needed, present, changes, { place
   const existing = new Map([...places, ...present].map(([path, { acl }]) => [path, { acl, czxid: czxidOf(path) }]));
   const isNewParent = nearest !== top && BigInt(czxidOf(nearest) ?? 0) > at;
   const ofNewParent = isNewParent ? await changesAfter(nearest, at, { recursive: false }) : [];
-  const { znodes, narrowed, heirs } = await withoutLostAccess(top, earlier, existing, changes.concat(ofNewParent));
+  const { znodes, heirs, ...lists } = await withoutLostAccess(top, earlier, existing, changes.concat(ofNewParent));
   const copies = await portable(znodes, { keepsInDoubt: true });
   for (const copy of copies.filter(({ path }) => heirs.has(path))) copy.acl = undefined;
-  return { wanted: copies.filter(({ path }) => isWithin(path, top) || missing.includes(path)), narrowed };
+  return { wanted: copies.filter(({ path }) => isWithin(path, top) || missing.includes(path)), ...lists };
 }
 
 /**

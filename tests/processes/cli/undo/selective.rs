@@ -553,7 +553,7 @@ fn closed_parent_gives_a_znode_no_more_than_the_public_had_and_no_masked_digest(
     admin.ok("create /top/open v world:anyone:cdrwa");
     let start = admin.last_zxid();
     admin.all_ok(&[&named("setAcl /top/open @bob:cdrwa,DIGEST:w,ALL:r"), "delete /top/open"]);
-    ann.ok(&format!("undo /top/open --at {start} --yes"));
+    check(ann.run(&format!("undo /top/open --at {start} --yes")), 0, "without passwords that you may not see");
     assert_eq!(admin.ok("getAcl /top/open"), named("@bob:cdrwa\nALL:r\n"));
 }
 

@@ -10,7 +10,7 @@ use quorate_client::{Acl, Client, CreateMode, Error, EventKind, NeededChanges, P
 use super::changes::{Changes, PathChanges};
 use super::conflicts;
 use super::last_acls::LastAcls;
-use super::lost_access::LostAccess;
+use super::lost_access::{LostAccess, Narrowed};
 use super::past_znodes::{Parent, PastZnodes};
 use super::selection::Selection;
 use crate::acl_rewrite::print_list;
@@ -39,8 +39,7 @@ pub(super) struct Earlier {
     transient: BTreeSet<String>,
     /// Describes the znodes that the caller may not read.
     hidden: Option<String>,
-    /// The znodes that come back with a stricter ACL than they had.
-    narrowed: BTreeSet<String>,
+    narrowed: Narrowed,
     /// Whether the history has shown all access that was taken away since.
     pub(super) knows_lost_access: bool,
     /// What has happened since.
@@ -231,7 +230,10 @@ impl Earlier {
 
     pub(super) fn warn_of_omissions(&self) {
         print_list("these do not come back, because they belonged to sessions or were to expire", &self.transient);
-        print_list("these come back without the access that was taken away since", &self.narrowed);
+        print_list("these come back without the access that was taken away since", &self.narrowed.paths);
+        let warning = "warning: these come back without passwords that you may not see; their owners can add them with \
+                       `quorate access add`";
+        print_list(warning, &self.narrowed.without_digests);
         if let Some(hidden) = &self.hidden {
             print_message(format_args!("warning: not put back, and neither are the descendants: {hidden}"));
         }

@@ -36,6 +36,14 @@ pub(super) struct LostAccess<'a> {
     pub(super) merely_open: BTreeSet<String>,
 }
 
+/// The paths of the znodes that come back with other ACLs than they had.
+#[derive(Default)]
+pub(super) struct Narrowed {
+    pub(super) paths: BTreeSet<String>,
+    /// Those that also lack digests, because the caller may not see them.
+    pub(super) without_digests: BTreeSet<String>,
+}
+
 /// The parent of a znode that comes back.
 #[derive(Clone, Copy)]
 struct Place<'a> {
@@ -49,19 +57,19 @@ struct Place<'a> {
 }
 
 impl LostAccess<'_> {
-    /// Narrows the ACLs of the earlier `znodes` that were deleted since. Returns the paths whose ACLs it has changed.
-    /// The znodes are in an order with parents first, and `parents` has the parent of each as it was then.
+    /// Narrows the ACLs of the earlier `znodes` that were deleted since. The znodes are in an order with parents first,
+    /// and `parents` has the parent of each as it was then.
     pub(super) fn take_away(
         &self,
         znodes: &mut [TreeNode],
         parents: &BTreeMap<String, Parent>,
         present: &Present,
-    ) -> Result<BTreeSet<String>, Failure> {
+    ) -> Result<Narrowed, Failure> {
         // The znodes that come back: with only their own changes, and the ACLs that they end up with.
         let mut coming: BTreeMap<String, (Parent, Acl)> = BTreeMap::new();
         // The ACLs that those with own changes would have now, had they not been deleted.
         let mut undeleted: BTreeMap<String, Acl> = BTreeMap::new();
-        let mut narrowed = BTreeSet::new();
+        let mut narrowed = Narrowed::default();
         for znode in znodes {
             let Some(then) = znode.acl.clone() else { continue };
             let own = self.last.at(&znode.path).find(|deletion| deletion.change.stat.czxid == znode.stat.czxid);
@@ -101,7 +109,7 @@ impl LostAccess<'_> {
                 acl = self.with_an_owner(rest, &acl, after).ok_or_else(|| no_owner_left(znode))?;
             }
             if acl != then {
-                narrowed.insert(znode.path.clone());
+                narrowed.paths.insert(znode.path.clone());
             }
             znode.acl = Some(acl.clone());
             if has_masked_digest(&acl) && !has_masked_digest(&then) {
@@ -109,7 +117,12 @@ impl LostAccess<'_> {
                 let may_be_protected = acls_above().any(|acl| acl.is_none_or(Acl::is_for_subtree));
                 let inherits = place.is_some_and(|place| place.is_protected && acl == for_descendants(place.after))
                     || may_be_protected && self.merely_open.contains(&znode.path);
-                znode.acl = (!inherits).then(|| without_masked_digests(&acl));
+                if inherits {
+                    znode.acl = None;
+                } else {
+                    znode.acl = Some(without_masked_digests(&acl));
+                    narrowed.without_digests.insert(znode.path.clone());
+                }
             }
             let inherited = place.map_or(acl, |place| for_descendants(place.after));
             coming.insert(znode.path.clone(), (as_parent, znode.acl.clone().unwrap_or(inherited)));
