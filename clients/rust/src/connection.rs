@@ -284,7 +284,7 @@ impl Connection {
     }
 
     /// Returns whether the server replies soon that it accepts writes. `false` for a retired connection.
-    async fn check_health(&self) -> bool {
+    pub(crate) async fn check_health(&self) -> bool {
         tokio::select! {
             biased;
             () = self.retired() => false,

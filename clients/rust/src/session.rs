@@ -7,6 +7,7 @@ mod queue_bypass;
 mod roll_call;
 pub(crate) mod session_state;
 pub(crate) mod silence;
+mod single_address;
 
 use std::ops::Deref;
 use std::sync::Arc;
@@ -119,8 +120,12 @@ impl Client {
     pub async fn keep_alive_once(&self, session: &SessionCredential) -> Result<KeptAlive, Error> {
         let request = v1::KeepAliveRequest { session: Some(session.to_wire()), token: None };
         let keep_alive = WireOperation::KeepAlive(request);
-        let Response { zxid, reply } =
-            self.without_session().execute(keep_alive, false, CallOptions::default()).await?;
+        let client = self.without_session();
+        let Response { zxid, reply } = tokio::select! {
+            biased;
+            response = client.execute(keep_alive.clone(), false, CallOptions::default()) => response?,
+            response = Box::pin(single_address::avoid_faulty_server(&client, keep_alive)) => response,
+        };
         let WireReply::KeepAlive(kept) = reply else { return Err(Error::unexpected_reply()) };
         match SessionState::from_wire(kept.state()) {
             SessionState::Connected => Ok(KeptAlive { timeout: Duration::from_millis(kept.timeout_ms.into()), zxid }),

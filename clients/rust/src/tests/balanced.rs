@@ -1,5 +1,6 @@
 //! Behind a proxy that passes the streams of a connection to different servers, only a failed stream is replaced.
 
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
@@ -136,4 +137,27 @@ async fn only_the_watch_of_a_faulty_server_is_replaced() {
     let state = fake.state.lock();
     let server_ids: Vec<u32> = state.watches.iter().map(|(server, _)| *server).collect();
     assert_eq!((server_ids, state.connections), (vec![1, 3, 1], 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn single_keep_alive_gets_past_the_faulty_server_behind_one_address() {
+    for (balances_streams, is_frozen) in [(false, false), (false, true), (true, true)] {
+        let fake = FakeEnsemble::default();
+        let ensemble = fake.clone();
+        let next_id = AtomicU32::new(1);
+        let connect = move |_: &str| std::future::ready(ensemble.connect(next_id.fetch_add(1, Ordering::Relaxed)));
+        let client = Client::builder().addresses(["balancer:1"]).connector(connect).independent_calls().build();
+        let session = client.open_raw(Duration::from_secs(10)).await.expect("opened").credential;
+        let faulty = if balances_streams { 3 } else { 1 };
+        fake.state.lock().routes.extend(balances_streams.then_some(faulty));
+        client.keep_alive_once(&session).await.expect("confirmed");
+        {
+            let mut state = fake.state.lock();
+            let servers = if is_frozen { &mut state.frozen } else { &mut state.looking };
+            servers.insert(faulty);
+        }
+        let kept = timeout(Duration::from_secs(4), client.keep_alive_once(&session)).await;
+        kept.expect("in time").expect("confirmed");
+        assert_eq!(fake.state.lock().connections, if balances_streams { 1 } else { 2 }, "{is_frozen}");
+    }
 }

@@ -83,6 +83,23 @@ const SLOW_READ: Combination =
     Combination { route: Route::TcpProxy, link: Link::OneMbit, traffic: Traffic::LargeReads, ..PLAIN };
 const SLOW_WRITE: Combination = Combination { traffic: Traffic::LargeWrites, ..SLOW_READ };
 
+/// A gateway knows only the address of a balancer.
+fn gateway_behind_balancer() -> Vec<Combination> {
+    let gateway = Combination { client: Client::Gateway, addresses: Addresses::One, ..PLAIN };
+    let mut combinations = Vec::new();
+    for failure in [Failure::Frozen, Failure::CutOff] {
+        let fault = Fault::Server(Role::Follower, failure);
+        combinations.push(Combination { route: Route::TcpProxy, fault, ..gateway });
+        combinations.extend((0..3).map(|rotation| Combination {
+            route: Route::Http2Proxy,
+            fault,
+            rotation,
+            ..gateway
+        }));
+    }
+    combinations
+}
+
 fn hidden_server() -> Vec<Combination> {
     (0..3).flat_map(|rotation| Combination { rotation, ..HIDDEN_SERVER }.with_each(&LIBRARIES)).collect()
 }
@@ -95,7 +112,15 @@ fn slow_transfers() -> Vec<Combination> {
 /// The combinations in which a release has failed.
 fn fixed() -> Vec<Combination> {
     let queued = [QUEUED_KEEP_ALIVE.with_each(&LIBRARIES), BACKLOG.with_each(&LIBRARIES)].concat();
-    [hidden_server(), LEADERLESS_SERVER.with_each(&LIBRARIES), vec![BUSY_CURATOR], queued, slow_transfers()].concat()
+    [
+        hidden_server(),
+        LEADERLESS_SERVER.with_each(&LIBRARIES),
+        vec![BUSY_CURATOR],
+        queued,
+        slow_transfers(),
+        gateway_behind_balancer(),
+    ]
+    .concat()
 }
 
 fn seed() -> u64 {

@@ -167,8 +167,7 @@ impl Combination {
         rotation: 0,
     };
 
-    /// The combination with these indexes of values, or `None` if it is impossible: ZooKeeper's protocol does not pass
-    /// an HTTP/2 proxy.
+    /// The combination with these indexes of values, or `None` if it is impossible.
     pub(super) fn at(indexes: [usize; 6]) -> Option<Combination> {
         let [client, route, addresses, link, traffic, fault] = indexes;
         let combination = Combination {
@@ -180,8 +179,16 @@ impl Combination {
             fault: FAULTS[fault],
             rotation: indexes.iter().sum::<usize>() % 3,
         };
-        let is_impossible = combination.client == Client::Curator && combination.route == Route::Http2Proxy;
-        (!is_impossible).then_some(combination)
+        (!combination.is_impossible()).then_some(combination)
+    }
+
+    /// ZooKeeper's protocol does not pass an HTTP/2 proxy. And its clients stay at a failed server as long as a proxy
+    /// delivers what that server has sent, so no ensemble can keep their sessions if that takes their whole timeout.
+    fn is_impossible(self) -> bool {
+        let has_megabytes = matches!(self.traffic, Traffic::Burst | Traffic::LargeState | Traffic::PausedReader);
+        let fills_buffer = self.route == Route::TcpProxy && self.link == Link::OneMbit && has_megabytes;
+        let hides_failure = fills_buffer && matches!(self.fault, Fault::Server(..));
+        self.client == Client::Curator && (self.route == Route::Http2Proxy || hides_failure)
     }
 
     /// No library keeps a session whose keep-alives take more than a third of its timeout.
