@@ -217,6 +217,12 @@ impl Connection {
         self.servers.lock().has_other(within)
     }
 
+    /// Whether the connection leads to one server, which is not this one, and has neither served nor moved a slow
+    /// transfer within this time.
+    pub(crate) fn is_silent_unlike(&self, server_id: u32, within: Duration) -> bool {
+        self.servers.lock().is_silent_unlike(server_id, within) && !self.transfers.has_moved_within(within)
+    }
+
     pub(crate) fn record_answered_call(&self, sent_at: Instant) {
         self.servers.lock().record_answered_call(sent_at);
     }

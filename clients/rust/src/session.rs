@@ -123,8 +123,8 @@ impl Client {
         let client = self.without_session();
         let Response { zxid, reply } = tokio::select! {
             biased;
-            response = client.execute(keep_alive.clone(), false, CallOptions::default()) => response?,
-            response = Box::pin(single_address::avoid_faulty_server(&client, keep_alive)) => response,
+            response = client.execute(keep_alive, false, CallOptions::default()) => response?,
+            kept = Box::pin(single_address::avoid_faulty_server(&self.core, session)) => return Ok(kept),
         };
         let WireReply::KeepAlive(kept) = reply else { return Err(Error::unexpected_reply()) };
         match SessionState::from_wire(kept.state()) {

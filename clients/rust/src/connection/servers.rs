@@ -51,6 +51,10 @@ impl Servers {
         self.answered_call_sent_at = self.answered_call_sent_at.max(Some(sent_at));
     }
 
+    pub(super) fn is_silent_unlike(&self, server_id: u32, within: Duration) -> bool {
+        !self.is_balanced && self.first_id != Some(server_id) && !is_within(self.served_at, within)
+    }
+
     pub(super) fn has_other(&self, within: Duration) -> bool {
         let is_busy = is_within(self.served_at, BACKLOG_PAUSE) && !is_within(self.busy_since, within / 2);
         let has_backlog = is_busy && !is_within(self.answered_call_sent_at, within);

@@ -19,7 +19,7 @@ use crate::connection::authorized_transport::AuthorizedTransport;
 use crate::core::Core;
 use crate::dispatch::SessionChannel;
 use crate::dispatch::request::no_reply_error;
-use crate::{Error, Reason, SessionState};
+use crate::{Error, Reason, SessionCredential, SessionState};
 
 #[derive(Clone)]
 pub(super) struct QueueBypass {
@@ -55,8 +55,8 @@ impl QueueBypass {
     async fn keep_alive(self) {
         let deadline = Instant::now() + self.third();
         let spare = self.core.channel_connections.lease_spare();
-        match self.touch(&spare, deadline).await {
-            Ok(sent_at) => {
+        match touch(&self.core, &spare, &self.session.credential, deadline).await {
+            Ok((sent_at, _)) => {
                 confirm(&self.session, &self.alive_until, sent_at, self.timeout);
                 // Otherwise the Channel may have lost its connection meanwhile, and reports its own recovery.
                 if self.is_behind_transfer() {
@@ -74,28 +74,29 @@ impl QueueBypass {
         // The connection stays open for the next keep-alive.
         sleep_until(deadline).await;
     }
+}
 
-    /// Returns when the confirmed call was sent, by the clock of sessions. Leaves a server that does not confirm it.
-    async fn touch(&self, spare: &ConnectionManager, deadline: Instant) -> Result<Instant, Error> {
-        let connection = self.core.connection_of(spare, deadline).await?;
-        let call = |transport: AuthorizedTransport| async move {
-            let request = v1::TouchRequest { session: Some(self.session.credential.to_wire()) };
-            let sent_at = clock::now();
-            let replying = transport.unary(deadline.saturating_duration_since(Instant::now()), request);
-            let reply = timeout_at(deadline, replying).await.map_err(|_| no_reply_error())??;
-            Ok((sent_at, reply))
-        };
-        match self.core.call_with_token(deadline, &connection, call).await {
-            Ok((sent_at, reply)) => {
-                spare.record_header(&connection, reply.header.as_ref());
-                Ok(sent_at)
-            }
-            Err(error) => {
-                if error.is_retryable() {
-                    spare.retire(&connection);
-                }
-                Err(error)
-            }
-        }
+/// Returns when the confirmed call was sent, by the clock of sessions, and its reply. Leaves a server that does not
+/// confirm it.
+pub(super) async fn touch(
+    core: &Core,
+    spare: &ConnectionManager,
+    session: &SessionCredential,
+    deadline: Instant,
+) -> Result<(Instant, v1::TouchResponse), Error> {
+    let connection = core.connection_of(spare, deadline).await?;
+    let call = |transport: AuthorizedTransport| async move {
+        let request = v1::TouchRequest { session: Some(session.to_wire()) };
+        let sent_at = clock::now();
+        let replying = transport.unary(deadline.saturating_duration_since(Instant::now()), request);
+        let reply = timeout_at(deadline, replying).await.map_err(|_| no_reply_error())??;
+        Ok((sent_at, reply))
+    };
+    let outcome = core.call_with_token(deadline, &connection, call).await;
+    match &outcome {
+        Ok((_, reply)) => spare.record_header(&connection, reply.header.as_ref()),
+        Err(error) if error.is_retryable() => spare.retire(&connection),
+        Err(_) => {}
     }
+    outcome
 }

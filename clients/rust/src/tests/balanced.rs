@@ -158,6 +158,18 @@ async fn single_keep_alive_gets_past_the_faulty_server_behind_one_address() {
         }
         let kept = timeout(Duration::from_secs(4), client.keep_alive_once(&session)).await;
         kept.expect("in time").expect("confirmed");
-        assert_eq!(fake.state.lock().connections, if balances_streams { 1 } else { 2 }, "{is_frozen}");
+        let written = timeout(Duration::from_secs(1), client.set("/a", "")).await;
+        written.expect("another server has the calls").expect("written");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn single_keep_alive_leaves_no_connection_to_the_only_server() {
+    let fake = FakeEnsemble::default();
+    let client = fake.builder().addresses(["server:1"]).independent_calls().build();
+    let session = client.open_raw(Duration::from_secs(10)).await.expect("opened").credential;
+    let connection = client.core.call_connections().current().expect("connected");
+    fake.state.lock().frozen.insert(1);
+    assert!(timeout(Duration::from_secs(8), client.keep_alive_once(&session)).await.is_err());
+    assert!(timeout(Duration::ZERO, connection.retired()).await.is_err());
 }
