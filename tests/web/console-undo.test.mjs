@@ -344,6 +344,26 @@ test("an open znode inherits the digests of a later protection, which the caller
   assert.deepEqual(acls, [team, own, own]);
 });
 
+test("an open znode does not inherit digests together with a user whom it had lost", async (t) => {
+  const { server, ann, mint } = await startShop(t);
+  const admin = new Client(server.http, mint("tom", "znode:read,znode:write,tenant:admin", "--tenant", "shop"));
+  const user = (name, perms) => ({ scheme: "jwt", id: `local/${name}`, perms });
+  const web = { scheme: "digest", id: "web:2jmj7l5rSw0yVb/vlWAYkK/YBwk=", perms: "r" };
+  const team = [user("eve", "cdrwa"), user("ann", "cdrw")];
+  const protection = { scheme: "subtree", id: "protected", perms: "" };
+  await admin.put({ "/team/key": "v", "/team/other": "right" });
+  await admin.put({ "/team/other": "wrong" });
+  await admin.send("PUT", "acls/team", { acl: [...team, web, user("bob", "r"), protection] });
+  await admin.send("PUT", "acls/team/key", { acl: [...team, web] });
+  await admin.delete("/team/key");
+  const page = await openConsole(t, server.http, "#/tree/team?tab=history");
+  await signIn(page, ann);
+  await undoAllButtons(transactionWith(page, "1 changed")).click();
+  await shows(dialog(page), "These will lack passwords that you may not see");
+  await confirm(page, 1, 1, 0);
+  assert.deepEqual((await admin.send("GET", "tree/team/key?with=acl")).znodes[0].acl, team);
+});
+
 test("the preview names a znode that cannot get the passwords of its closed parent", async (t) => {
   const { server, ann, mint } = await startShop(t);
   const admin = new Client(server.http, mint("tom", "znode:read,znode:write,tenant:admin", "--tenant", "shop"));

@@ -121,7 +121,9 @@ export async function withoutLostAccess(top, earlier, present, changes) {
     if (hasHiddenDigest({ acl }) && !hasHiddenDigest(znode)) {
       const inherited = isProtected && parentNow && grantsOf(parentNow);
       const wasProtected = ["/", ...lineageOf(path)].some((above) => protects(byPath.get(above)?.acl));
-      if (inherited && (areSame(acl, inherited) || (isOpen(then) && !wasProtected))) {
+      const hasSameParent = parent && !isAfter(present.get(parent.path)?.czxid, stat);
+      const isSafe = inherited && canFollowParent(acl, inherited, hasSameParent ? last.parentsAcl : undefined);
+      if (inherited && (areSame(acl, inherited) || (isSafe && isOpen(then) && !wasProtected))) {
         heirs.add(path);
         acl = inherited;
       } else {
@@ -133,6 +135,16 @@ export async function withoutLostAccess(top, earlier, present, changes) {
     return { ...znode, acl };
   });
   return { znodes, narrowed, heirs, withoutDigests };
+}
+
+/**
+ * Whether the ACL that the parent has `now` may replace `acl`: it adds only what the parent itself has gained since it
+ * had the ACL `atDeletion`.
+ * @param {Entries} acl @param {Entries} now @param {Entries | undefined} atDeletion
+ */
+function canFollowParent(acl, now, atDeletion) {
+  const regains = withoutNewcomers(beyond(now, acl), atDeletion ?? now);
+  return !protects(acl) && regains.length === 0;
 }
 
 /**

@@ -558,6 +558,37 @@ fn closed_parent_gives_a_znode_no_more_than_the_public_had_and_no_masked_digest(
 }
 
 #[test]
+fn open_znode_does_not_inherit_digests_together_with_a_user_whom_it_had_lost() {
+    let Shop { server, files, ann, bob, .. } = &Shop::start();
+    let admin = &Terminal::with_token(server, files, "tom --tenant shop --scope znode:read,znode:write,tenant:admin");
+    let team = "digest:adm:2jmj7l5rSw0yVb/vlWAYkK/YBwk=:r,jwt:local/ann:cdrw,jwt:local/eve:cdrwa";
+    // What happens after a protection for the team and for bob, and ann's undo.
+    let cases = [
+        ("access remove KEY BOB; delete KEY", "undo TOP"),
+        ("access remove DIR BOB; deleteall DIR --yes", "undo TOP"),
+        ("access remove DIR BOB; deleteall DIR --yes", "--chroot DIR undo /"),
+        ("access remove DIR BOB; deleteall DIR --yes; create DIR v", "undo KEY"),
+        ("protect DIR TEAM --yes; deleteall DIR --yes", "undo TOP"),
+        ("delete KEY; create KEY v; access remove KEY BOB; delete KEY", "undo TOP"),
+    ];
+    for (number, (later, undo)) in cases.into_iter().enumerate() {
+        let named = |text: &str| {
+            let text = text.replace("KEY", "DIR/key").replace("DIR", "TOP/dir").replace("TOP", &format!("/{number}"));
+            text.replace("TEAM", team).replace("BOB", "jwt:local/bob")
+        };
+        admin.ok(&named("put KEY secret"));
+        let start = admin.last_zxid();
+        admin.ok(&named("protect TOP TEAM,BOB:r --yes"));
+        for command in later.split("; ") {
+            admin.ok(&named(command));
+        }
+        check(ann.run(&named(&format!("{undo} --at {start} --yes"))), 0, "without passwords that you may not see");
+        assert_eq!(ann.ok(&named("get KEY")).trim_end(), "secret");
+        assert_eq!(bob.run(&named("get KEY")).code, 5, "{later}");
+    }
+}
+
+#[test]
 fn value_goes_back_into_a_new_znode_unless_it_was_hidden_from_its_readers() {
     let Shop { server, files, ann, .. } = &Shop::start();
     let admin = &Terminal::with_token(server, files, "tom --tenant shop --scope znode:read,znode:write,tenant:admin");

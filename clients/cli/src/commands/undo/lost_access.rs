@@ -115,8 +115,12 @@ impl LostAccess<'_> {
             if has_masked_digest(&acl) && !has_masked_digest(&then) {
                 // The caller cannot write these digests of a later ACL, but the znode may be able to inherit them.
                 let may_be_protected = acls_above().any(|acl| acl.is_none_or(Acl::is_for_subtree));
+                let has_same_parent = znode.path != "/" && place.is_some_and(|place| !place.is_new);
+                let at_deletion = if has_same_parent { own.and_then(|own| own.parents_acl.as_ref()) } else { None };
+                let parents_acl = acls_above().next().flatten();
+                let is_safe = parents_acl.is_some_and(|now| can_follow_parent(&acl, now, at_deletion));
                 let inherits = place.is_some_and(|place| place.is_protected && acl == for_descendants(place.after))
-                    || may_be_protected && self.merely_open.contains(&znode.path);
+                    || may_be_protected && is_safe && self.merely_open.contains(&znode.path);
                 if inherits {
                     znode.acl = None;
                 } else {
@@ -295,6 +299,14 @@ fn is_of_owners(successor: &Acl, stat: &Stat, earlier: &Acl) -> bool {
     // Everybody owns an open znode, so it takes more than a private successor to close it.
     let was_closed = stat.aversion != 0 || successor.is_for_subtree();
     shares_an_owner(earlier, successor) && (was_closed || !grants_all(earlier, Perms::ADMIN))
+}
+
+/// Whether the ACL that the parent has `now` may replace `acl`: it adds only what the parent itself has gained since it
+/// had the ACL `at_deletion`.
+fn can_follow_parent(acl: &Acl, now: &Acl, at_deletion: Option<&Acl>) -> bool {
+    let gains = Acl(beyond(now, acl).collect());
+    let regains = without_newcomers(&gains, at_deletion.unwrap_or(now));
+    !acl.is_for_subtree() && regains.0.is_empty()
 }
 
 /// What an older ACL lacks, nobody has lost. But it does not tell what they have lost later, either.
