@@ -4,14 +4,23 @@
 //! pool opens as many connections as the streams need.
 
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
+use futures_util::FutureExt as _;
+use futures_util::future::{BoxFuture, Shared, WeakShared, join};
 use quorate_sync::Mutex;
+use tokio::time::sleep;
 
-use crate::connection::ConnectionManager;
+use crate::connection::{Connection, ConnectionManager};
 
 /// Maximum number of long-lived streams on one connection. Servers and proxies allow at least 100 streams. The rest is
 /// for short calls.
 const STREAMS_MAX: usize = 64;
+
+/// The least time between two [fresh connections](ConnectionPool::dial_fresh), however many calls ask for one.
+const FRESH_INTERVAL: Duration = Duration::from_secs(1);
+
+type Dial = BoxFuture<'static, Option<Arc<Connection>>>;
 
 #[derive(Debug)]
 pub(crate) struct ConnectionPool {
@@ -21,12 +30,14 @@ pub(crate) struct ConnectionPool {
     more: Mutex<Vec<Weak<ConnectionManager>>>,
     /// See [`ConnectionPool::lease_spare`].
     spare: Mutex<Weak<ConnectionManager>>,
+    /// See [`ConnectionPool::dial_fresh`].
+    fresh: Mutex<Option<WeakShared<Dial>>>,
 }
 
 impl ConnectionPool {
     /// Creates a pool that begins with the connection `first`.
     pub(crate) fn new(first: Arc<ConnectionManager>) -> ConnectionPool {
-        ConnectionPool { first, more: Mutex::default(), spare: Mutex::default() }
+        ConnectionPool { first, more: Mutex::default(), spare: Mutex::default(), fresh: Mutex::default() }
     }
 
     /// Returns a pool that has connections only to servers that read tokens: this one, or a new one.
@@ -68,6 +79,25 @@ impl ConnectionPool {
         let new = Arc::new(self.first.sibling());
         *spare = Arc::downgrade(&new);
         new
+    }
+
+    /// Dials a connection for a single call, which a balancer may pass to another server. Calls share an attempt while
+    /// it lasts, and its outcome for [`FRESH_INTERVAL`]. The connection closes after the last of these calls.
+    pub(crate) fn dial_fresh(&self) -> Shared<Dial> {
+        let mut fresh = self.fresh.lock();
+        if let Some(recent) = fresh.as_ref().and_then(WeakShared::upgrade) {
+            return recent;
+        }
+        let connections = self.first.sibling();
+        let dial = async move { connections.get().await.ok() }.boxed().shared();
+        *fresh = dial.downgrade();
+        // The attempt goes on if its caller leaves. Otherwise the next caller would begin another one.
+        let kept = dial.clone();
+        tokio::spawn(async move {
+            join(kept.clone(), sleep(FRESH_INTERVAL)).await;
+            drop(kept);
+        });
+        dial
     }
 }
 

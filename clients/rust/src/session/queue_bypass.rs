@@ -14,8 +14,8 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::{clock, confirm};
-use crate::connection::ConnectionManager;
 use crate::connection::authorized_transport::AuthorizedTransport;
+use crate::connection::{Connection, ConnectionManager};
 use crate::core::Core;
 use crate::dispatch::SessionChannel;
 use crate::dispatch::request::no_reply_error;
@@ -55,8 +55,8 @@ impl QueueBypass {
     async fn keep_alive(self) {
         let deadline = Instant::now() + self.third();
         let spare = self.core.channel_connections.lease_spare();
-        match touch(&self.core, &spare, &self.session.credential, deadline).await {
-            Ok((sent_at, _)) => {
+        match self.touch_on(&spare, deadline).await {
+            Ok(sent_at) => {
                 confirm(&self.session, &self.alive_until, sent_at, self.timeout);
                 // Otherwise the Channel may have lost its connection meanwhile, and reports its own recovery.
                 if self.is_behind_transfer() {
@@ -74,17 +74,32 @@ impl QueueBypass {
         // The connection stays open for the next keep-alive.
         sleep_until(deadline).await;
     }
+
+    /// Returns when the confirmed call was sent, by the clock of sessions. Leaves a server that does not confirm it.
+    async fn touch_on(&self, spare: &ConnectionManager, deadline: Instant) -> Result<Instant, Error> {
+        let connection = self.core.connection_of(spare, deadline).await?;
+        match touch(&self.core, &connection, &self.session.credential, deadline).await {
+            Ok((sent_at, reply)) => {
+                spare.record_header(&connection, reply.header.as_ref());
+                Ok(sent_at)
+            }
+            Err(error) => {
+                if error.is_retryable() {
+                    spare.retire(&connection);
+                }
+                Err(error)
+            }
+        }
+    }
 }
 
-/// Returns when the confirmed call was sent, by the clock of sessions, and its reply. Leaves a server that does not
-/// confirm it.
+/// Returns when the confirmed call was sent, by the clock of sessions, and its reply.
 pub(super) async fn touch(
     core: &Core,
-    spare: &ConnectionManager,
+    connection: &Connection,
     session: &SessionCredential,
     deadline: Instant,
 ) -> Result<(Instant, v1::TouchResponse), Error> {
-    let connection = core.connection_of(spare, deadline).await?;
     let call = |transport: AuthorizedTransport| async move {
         let request = v1::TouchRequest { session: Some(session.to_wire()) };
         let sent_at = clock::now();
@@ -92,11 +107,5 @@ pub(super) async fn touch(
         let reply = timeout_at(deadline, replying).await.map_err(|_| no_reply_error())??;
         Ok((sent_at, reply))
     };
-    let outcome = core.call_with_token(deadline, &connection, call).await;
-    match &outcome {
-        Ok((_, reply)) => spare.record_header(&connection, reply.header.as_ref()),
-        Err(error) if error.is_retryable() => spare.retire(&connection),
-        Err(_) => {}
-    }
-    outcome
+    core.call_with_token(deadline, connection, call).await
 }

@@ -7,12 +7,12 @@
 use std::future::pending;
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::KeptAlive;
 use super::queue_bypass::touch;
-use crate::SessionCredential;
 use crate::core::Core;
+use crate::{Header, SessionCredential, Timeline};
 
 /// The time between two checks. A session of 10 s gets three of them if its keep-alives are sent after a third.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -32,9 +32,11 @@ pub(super) async fn avoid_faulty_server(core: &Core, session: &SessionCredential
         if !connection.is_balanced() && connection.check_health().await {
             continue;
         }
-        let spare = core.channel_connections.lease_spare();
-        let Ok((_, reply)) = touch(core, &spare, session, Instant::now() + PATIENCE).await else { continue };
+        let deadline = Instant::now() + PATIENCE;
+        let Ok(Some(second)) = timeout_at(deadline, core.channel_connections.dial_fresh()).await else { continue };
+        let Ok((_, reply)) = touch(core, &second, session, deadline).await else { continue };
         let header = reply.header.unwrap_or_default();
+        core.observed.record(Header::from(&header), Timeline::of(&header));
         if connection.is_silent_unlike(header.server_id, PATIENCE) {
             connections.retire(&connection);
         }

@@ -1,9 +1,11 @@
 //! Behind a proxy that passes the streams of a connection to different servers, only a failed stream is replaced.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
+use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use crate::fake::{FakeEnsemble, Fault, WatchFault};
@@ -172,4 +174,34 @@ async fn single_keep_alive_leaves_no_connection_to_the_only_server() {
     fake.state.lock().frozen.insert(1);
     assert!(timeout(Duration::from_secs(8), client.keep_alive_once(&session)).await.is_err());
     assert!(timeout(Duration::ZERO, connection.retired()).await.is_err());
+}
+
+#[tokio::test(start_paused = true)]
+async fn copies_of_many_keep_alives_share_their_connection_attempts() {
+    for is_frozen in [true, false] {
+        let fake = FakeEnsemble::default();
+        let dials = Arc::new(AtomicU32::new(0));
+        let ensemble = fake.clone();
+        let counter = Arc::clone(&dials);
+        let connect = move |_: &str| {
+            counter.fetch_add(1, Ordering::Relaxed);
+            std::future::ready(ensemble.connect(1))
+        };
+        let client = Client::builder().addresses(["balancer:1"]).connector(connect).independent_calls().build();
+        let session = client.open_raw(Duration::from_secs(10)).await.expect("opened").credential;
+        {
+            let mut state = fake.state.lock();
+            let servers = if is_frozen { &mut state.frozen } else { &mut state.looking };
+            servers.insert(1);
+        }
+        let mut keep_alives = JoinSet::new();
+        for _ in 0..200 {
+            let client = client.clone();
+            let session = session.clone();
+            keep_alives.spawn(async move { client.keep_alive_once(&session).await });
+            sleep(Duration::from_millis(45)).await;
+        }
+        let dials = dials.load(Ordering::Relaxed);
+        assert!((2..=9).contains(&dials), "{dials} attempts in 9 s");
+    }
 }
