@@ -7,9 +7,9 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
-use futures_util::future::{BoxFuture, Shared, WeakShared, join};
+use futures_util::future::{BoxFuture, Shared, WeakShared};
 use quorate_sync::Mutex;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep_until};
 
 use crate::connection::{Connection, ConnectionManager};
 
@@ -30,8 +30,8 @@ pub(crate) struct ConnectionPool {
     more: Mutex<Vec<Weak<ConnectionManager>>>,
     /// See [`ConnectionPool::lease_spare`].
     spare: Mutex<Weak<ConnectionManager>>,
-    /// See [`ConnectionPool::dial_fresh`].
-    fresh: Mutex<Option<WeakShared<Dial>>>,
+    /// The last attempt of [`ConnectionPool::dial_fresh`], and until when it is shared.
+    fresh: Mutex<Option<(Instant, WeakShared<Dial>)>>,
 }
 
 impl ConnectionPool {
@@ -81,23 +81,43 @@ impl ConnectionPool {
         new
     }
 
-    /// Dials a connection for a single call, which a balancer may pass to another server. Calls share an attempt while
-    /// it lasts, and its outcome for [`FRESH_INTERVAL`]. The connection closes after the last of these calls.
-    pub(crate) fn dial_fresh(&self) -> Shared<Dial> {
-        let mut fresh = self.fresh.lock();
-        if let Some(recent) = fresh.as_ref().and_then(WeakShared::upgrade) {
-            return recent;
+    /// Dials a connection for a single call, which a balancer may pass to another server. Tries until it has one. The
+    /// connection closes after the last call that has got it.
+    pub(crate) async fn dial_fresh(&self) -> Arc<Connection> {
+        loop {
+            if let Some(connection) = self.fresh_attempt().await {
+                return connection;
+            }
         }
+    }
+
+    /// All calls share an attempt for [`FRESH_INTERVAL`]. Then the next one begins, also if that one hangs.
+    fn fresh_attempt(&self) -> Shared<Dial> {
+        let mut fresh = self.fresh.lock();
+        if let Some((until, attempt)) = &*fresh
+            && Instant::now() < *until
+            && let Some(attempt) = attempt.upgrade()
+        {
+            return attempt;
+        }
+        let until = Instant::now() + FRESH_INTERVAL;
         let connections = self.first.sibling();
-        let dial = async move { connections.get().await.ok() }.boxed().shared();
-        *fresh = dial.downgrade();
-        // The attempt goes on if its caller leaves. Otherwise the next caller would begin another one.
-        let kept = dial.clone();
+        let dial = async move {
+            let connection = connections.get().await.ok();
+            if connection.is_none() {
+                sleep_until(until).await;
+            }
+            connection
+        };
+        let attempt = dial.boxed().shared();
+        *fresh = attempt.downgrade().map(|attempt| (until, attempt));
+        // The attempt stays if its caller leaves. Otherwise the next caller would begin another one.
+        let kept = attempt.clone();
         tokio::spawn(async move {
-            join(kept.clone(), sleep(FRESH_INTERVAL)).await;
+            sleep_until(until).await;
             drop(kept);
         });
-        dial
+        attempt
     }
 }
 

@@ -33,7 +33,7 @@ pub(super) async fn avoid_faulty_server(core: &Core, session: &SessionCredential
             continue;
         }
         let deadline = Instant::now() + PATIENCE;
-        let Ok(Some(second)) = timeout_at(deadline, core.channel_connections.dial_fresh()).await else { continue };
+        let Ok(second) = timeout_at(deadline, core.channel_connections.dial_fresh()).await else { continue };
         let Ok((_, reply)) = touch(core, &second, session, deadline).await else { continue };
         let header = reply.header.unwrap_or_default();
         core.observed.record(Header::from(&header), Timeline::of(&header));

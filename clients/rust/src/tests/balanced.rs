@@ -205,3 +205,28 @@ async fn copies_of_many_keep_alives_share_their_connection_attempts() {
         assert!((2..=9).contains(&dials), "{dials} attempts in 9 s");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn connection_attempts_that_hang_cost_no_session() {
+    let fake = FakeEnsemble::default();
+    let ensemble = fake.clone();
+    let dials = AtomicU32::new(0);
+    // The balancer passes the first connection and two further ones to server 1.
+    let connect = move |_: &str| {
+        let server_id = if dials.fetch_add(1, Ordering::Relaxed) < 3 { 1 } else { 2 };
+        std::future::ready(ensemble.connect(server_id))
+    };
+    let client = Client::builder().addresses(["balancer:1"]).connector(connect).independent_calls().build();
+    let session = client.open_raw(Duration::from_secs(10)).await.expect("opened").credential;
+    fake.state.lock().frozen.insert(1);
+    let mut keep_alives = JoinSet::new();
+    for _ in 0..20 {
+        let client = client.clone();
+        let session = session.clone();
+        keep_alives.spawn(async move { timeout(Duration::from_secs(6), client.keep_alive_once(&session)).await });
+        sleep(Duration::from_millis(165)).await;
+    }
+    for kept in keep_alives.join_all().await {
+        kept.expect("in time").expect("confirmed");
+    }
+}
