@@ -364,6 +364,28 @@ test("an open znode does not inherit digests together with a user whom it had lo
   assert.deepEqual((await admin.send("GET", "tree/team/key?with=acl")).znodes[0].acl, team);
 });
 
+test("an open znode inherits digests and a new user from a parent that was created again", async (t) => {
+  const { server, ann, mint } = await startShop(t);
+  const admin = new Client(server.http, mint("tom", "znode:read,znode:write,tenant:admin", "--tenant", "shop"));
+  const team = [
+    { scheme: "digest", id: "adm:2jmj7l5rSw0yVb/vlWAYkK/YBwk=", perms: "cdrwa" },
+    { scheme: "jwt", id: "local/ann", perms: "cdrw" },
+  ];
+  const eve = { scheme: "jwt", id: "local/eve", perms: "r" };
+  const protection = { scheme: "subtree", id: "protected", perms: "" };
+  await admin.put({ "/team/dir/key": "right" });
+  await admin.put({ "/team/dir/key": "wrong" });
+  await admin.send("PUT", "acls/team", { acl: [...team, protection] });
+  await admin.multi(["/team/dir/key", "/team/dir"].map((path) => ({ op: "delete", path })));
+  await admin.multi([{ op: "create", path: "/team/dir", data: "new" }]);
+  await admin.send("PUT", "acls/team", { acl: [...team, eve, protection] });
+  const page = await openConsole(t, server.http, "#/tree/team/dir/key?tab=history");
+  await signIn(page, ann);
+  await undoAllButtons(transactionWith(page, "1 changed")).click();
+  await confirm(page, 1, 0, 0);
+  assert.deepEqual((await admin.send("GET", "tree/team/dir/key?with=acl")).znodes[0].acl, [...team, eve]);
+});
+
 test("the preview names a znode that cannot get the passwords of its closed parent", async (t) => {
   const { server, ann, mint } = await startShop(t);
   const admin = new Client(server.http, mint("tom", "znode:read,znode:write,tenant:admin", "--tenant", "shop"));

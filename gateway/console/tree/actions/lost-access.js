@@ -58,6 +58,24 @@ export async function withoutLostAccess(top, earlier, present, changes) {
       .reverse();
 
   const byPath = new Map(earlier.map((znode) => [znode.path, znode]));
+  /**
+   * Whether the ACL that the parent has `now` may replace `acl`. It may add only users who are new to the subtree:
+   * neither the znode nor an ancestor that was created again has ever withheld access from them.
+   * @param {Api.TreeNode} znode @param {Entries} acl @param {Entries} now
+   */
+  const canFollowParent = (znode, acl, now) => {
+    const gains = beyond(now, acl);
+    if (gains.length === 0) return true;
+    const newAncestors = lineageOf(parentOf(znode.path)).filter((path) =>
+      isAfter(present.get(path)?.czxid, znode.stat),
+    );
+    const hasPassedOn = (/** @type {string} */ path) => {
+      const then = byPath.get(path);
+      const ends = then ? endsOf(then) : [];
+      return ends.length > 0 && !ends.some((end) => hasWithheld(end, gains));
+    };
+    return !protects(acl) && [znode.path, ...newAncestors].every(hasPassedOn);
+  };
   const after = new Map([...present].map(([path, { acl }]) => [path, acl]));
   /** @type {Map<string, Entries>} The ACLs that znodes with own changes would have now, had they not been deleted. */
   const undeleted = new Map();
@@ -72,7 +90,9 @@ export async function withoutLostAccess(top, earlier, present, changes) {
     const ends = endsOf(znode);
     const last = ends.find(({ isSuccessor }) => !isSuccessor) ?? { acl: then, parentsAcl: undefined, stat };
     const hasSameValue = last.stat.mzxid === stat.mzxid;
-    if (present.has(path)) return { ...znode, acl: hasSameValue ? withLastReaders(then, last.acl) : then };
+    if (present.has(path)) {
+      return { ...znode, acl: hasSameValue ? withLastReaders(then, last.acl, present.get(path)?.acl) : then };
+    }
     const parent = byPath.get(parentOf(path));
     const isProtected = ["/", ...lineageOf(parentOf(path))].some((above) => protects(after.get(above)));
     const parentNow = after.get(parentOf(path));
@@ -121,8 +141,7 @@ export async function withoutLostAccess(top, earlier, present, changes) {
     if (hasHiddenDigest({ acl }) && !hasHiddenDigest(znode)) {
       const inherited = isProtected && parentNow && grantsOf(parentNow);
       const wasProtected = ["/", ...lineageOf(path)].some((above) => protects(byPath.get(above)?.acl));
-      const hasSameParent = parent && !isAfter(present.get(parent.path)?.czxid, stat);
-      const isSafe = inherited && canFollowParent(acl, inherited, hasSameParent ? last.parentsAcl : undefined);
+      const isSafe = inherited && canFollowParent(znode, acl, inherited);
       if (inherited && (areSame(acl, inherited) || (isSafe && isOpen(then) && !wasProtected))) {
         heirs.add(path);
         acl = inherited;
@@ -138,13 +157,11 @@ export async function withoutLostAccess(top, earlier, present, changes) {
 }
 
 /**
- * Whether the ACL that the parent has `now` may replace `acl`: it adds only what the parent itself has gained since it
- * had the ACL `atDeletion`.
- * @param {Entries} acl @param {Entries} now @param {Entries | undefined} atDeletion
+ * Whether a znode was deleted without some of these `grants`, although its parent had them.
+ * @param {{ acl: Entries, parentsAcl: Entries | undefined }} end @param {Entries} grants
  */
-function canFollowParent(acl, now, atDeletion) {
-  const regains = withoutNewcomers(beyond(now, acl), atDeletion ?? now);
-  return !protects(acl) && regains.length === 0;
+function hasWithheld({ acl, parentsAcl }, grants) {
+  return !parentsAcl || withoutNewcomers(grants, beyond(parentsAcl, acl)).length > 0;
 }
 
 /**
@@ -285,10 +302,12 @@ function sharesAnOwner(earlier, other) {
 
 /**
  * For a znode that was created again. It keeps its present ACL, which has to suit the readers of the earlier value.
- * @param {Entries} then @param {Entries} last
+ * If that value was public, it is enough that a hidden digest has the same name.
+ * @param {Entries} then @param {Entries} last @param {Entries | undefined} now
  */
-function withLastReaders(then, last) {
-  if (beyond(then, last).length === 0 || !isPrivate(last)) return then;
+function withLastReaders(then, last, now) {
+  const isAsClosed = !isPrivate(then) && now && beyond(now, last).length === 0;
+  if (beyond(then, last).length === 0 || !isPrivate(last) || isAsClosed) return then;
   return withProtectionOf(withCallersIdentities(grantsOf(last)), then);
 }
 

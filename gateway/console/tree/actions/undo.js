@@ -249,8 +249,7 @@ async function withAncestors(top, at, subtree, needed, present, changes, { place
   }
   const paths = new Set(["/", ...needed.flatMap(({ path }) => lineageOf(path))]);
   const earlier = [...ancestors, ...subtree.values()].filter(({ path }) => paths.has(path));
-  const root = await getTree(nearest, { depth: 0 }).catch(ignore("NO_AUTH"));
-  const czxidOf = (/** @type {string} */ path) => (path === nearest ? root?.znodes[0] : present.get(path))?.stat.czxid;
+  const czxidOf = (/** @type {string} */ path) => present.get(path)?.stat.czxid ?? places.get(path)?.czxid;
   const existing = new Map([...places, ...present].map(([path, { acl }]) => [path, { acl, czxid: czxidOf(path) }]));
   const isNewParent = nearest !== top && BigInt(czxidOf(nearest) ?? 0) > at;
   const ofNewParent = isNewParent ? await changesAfter(nearest, at, { recursive: false }) : [];

@@ -570,6 +570,10 @@ fn open_znode_does_not_inherit_digests_together_with_a_user_whom_it_had_lost() {
         ("access remove DIR BOB; deleteall DIR --yes; create DIR v", "undo KEY"),
         ("protect DIR TEAM --yes; deleteall DIR --yes", "undo TOP"),
         ("delete KEY; create KEY v; access remove KEY BOB; delete KEY", "undo TOP"),
+        (
+            "access remove TOP BOB; delete KEY; access add TOP BOB:r; create KEY v; access remove KEY BOB; delete KEY",
+            "undo TOP",
+        ),
     ];
     for (number, (later, undo)) in cases.into_iter().enumerate() {
         let named = |text: &str| {
@@ -585,6 +589,35 @@ fn open_znode_does_not_inherit_digests_together_with_a_user_whom_it_had_lost() {
         check(ann.run(&named(&format!("{undo} --at {start} --yes"))), 0, "without passwords that you may not see");
         assert_eq!(ann.ok(&named("get KEY")).trim_end(), "secret");
         assert_eq!(bob.run(&named("get KEY")).code, 5, "{later}");
+    }
+}
+
+#[test]
+fn open_znode_inherits_digests_if_nobody_has_lost_access_to_it() {
+    let Shop { server, files, ann, .. } = &Shop::start();
+    let admin = &Terminal::with_token(server, files, "tom --tenant shop --scope znode:read,znode:write,tenant:admin");
+    let team = "digest:adm:2jmj7l5rSw0yVb/vlWAYkK/YBwk=:cdrwa,jwt:local/ann:cdrw";
+    // What happens after a protection for the team, and ann's undo.
+    let cases = [
+        ("deleteall DIR --yes; access add TOP jwt:local/eve:r", "--chroot DIR undo /"),
+        ("deleteall DIR --yes; create DIR v; access add TOP jwt:local/eve:r", "undo KEY"),
+        ("protect DIR TEAM --yes; deleteall DIR --yes", "undo TOP"),
+        ("deleteall DIR --yes; create DIR v", "undo TOP"),
+    ];
+    for (number, (later, undo)) in cases.into_iter().enumerate() {
+        let named = |text: &str| {
+            let text = text.replace("KEY", "DIR/key").replace("DIR", "TOP/dir");
+            text.replace("TOP", &format!("/{number}")).replace("TEAM", team)
+        };
+        admin.ok(&named("put KEY secret"));
+        let start = admin.last_zxid();
+        admin.ok(&named("protect TOP TEAM --yes"));
+        for command in later.split("; ") {
+            admin.ok(&named(command));
+        }
+        ann.ok(&named(&format!("{undo} --at {start} --yes")));
+        let inherited = admin.ok(&named("getAcl TOP")).replace("subtree:protected:\n", "");
+        assert_eq!(admin.ok(&named("getAcl KEY")), inherited, "{later}");
     }
 }
 

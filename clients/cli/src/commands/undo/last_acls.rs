@@ -145,7 +145,10 @@ async fn parents_acl_before(
     client: &Client,
     present: &Present,
 ) -> Result<Option<Acl>, Error> {
-    let parent = parent_of(path).unwrap_or("/");
+    let Some(parent) = parent_of(path) else {
+        let above_chroot = State::Past(before(deletion)).acls_above(client, path).await?;
+        return Ok(above_chroot.into_iter().next().flatten());
+    };
     if present.stat(parent).is_some_and(|now| now.aversion == 0 && now.czxid < deletion.stat.czxid) {
         return Ok(present.acl(parent).cloned());
     }

@@ -75,7 +75,7 @@ impl LostAccess<'_> {
             let own = self.last.at(&znode.path).find(|deletion| deletion.change.stat.czxid == znode.stat.czxid);
             if present.znodes.contains_key(&znode.path) {
                 if let Some(own) = own.filter(|own| had_same_value(own, znode)) {
-                    znode.acl = Some(self.with_last_readers(then, &own.acl));
+                    znode.acl = Some(self.with_last_readers(then, &own.acl, present.acl(&znode.path)));
                 }
                 continue;
             }
@@ -115,10 +115,8 @@ impl LostAccess<'_> {
             if has_masked_digest(&acl) && !has_masked_digest(&then) {
                 // The caller cannot write these digests of a later ACL, but the znode may be able to inherit them.
                 let may_be_protected = acls_above().any(|acl| acl.is_none_or(Acl::is_for_subtree));
-                let has_same_parent = znode.path != "/" && place.is_some_and(|place| !place.is_new);
-                let at_deletion = if has_same_parent { own.and_then(|own| own.parents_acl.as_ref()) } else { None };
                 let parents_acl = acls_above().next().flatten();
-                let is_safe = parents_acl.is_some_and(|now| can_follow_parent(&acl, now, at_deletion));
+                let is_safe = parents_acl.is_some_and(|now| self.can_follow_parent(znode, &acl, now, present));
                 let inherits = place.is_some_and(|place| place.is_protected && acl == for_descendants(place.after))
                     || may_be_protected && is_safe && self.merely_open.contains(&znode.path);
                 if inherits {
@@ -134,9 +132,25 @@ impl LostAccess<'_> {
         Ok(narrowed)
     }
 
-    /// For a znode that was created again. It keeps its present ACL, which has to suit the readers of the earlier value.
-    fn with_last_readers(&self, then: Acl, last: &Acl) -> Acl {
-        if !is_stricter(last, &then) || grants_all(last, Perms::READ) {
+    /// Whether the ACL that the parent has `now` may replace `acl`. It may add only users who are new to the subtree:
+    /// neither the znode nor an ancestor that was created again has ever withheld access from them.
+    fn can_follow_parent(&self, znode: &TreeNode, acl: &Acl, now: &Acl, present: &Present) -> bool {
+        let gains = Acl(beyond(now, acl).collect());
+        if gains.0.is_empty() {
+            return true;
+        }
+        let is_new = |path: &&str| present.stat(path).is_some_and(|now| now.czxid > znode.stat.czxid);
+        let mut paths = lineage_of(&znode.path).filter(|path| *path == znode.path || is_new(path));
+        let has_passed_on =
+            |path: &str| self.last.at(path).next().is_some() && !self.last.at(path).any(|it| has_withheld(it, &gains));
+        !acl.is_for_subtree() && paths.all(has_passed_on)
+    }
+
+    /// For a znode that was created again. It keeps the ACL that it has `now`, which has to suit the readers of the
+    /// earlier value. If that value was public, it is enough that a masked digest has the same name.
+    fn with_last_readers(&self, then: Acl, last: &Acl, now: Option<&Acl>) -> Acl {
+        let is_as_closed = grants_all(&then, Perms::READ) && now.is_some_and(|now| !is_stricter(last, now));
+        if !is_stricter(last, &then) || grants_all(last, Perms::READ) || is_as_closed {
             return then;
         }
         with_protection_of(self.with_callers_identities(&for_descendants(last)), &then)
@@ -301,12 +315,11 @@ fn is_of_owners(successor: &Acl, stat: &Stat, earlier: &Acl) -> bool {
     shares_an_owner(earlier, successor) && (was_closed || !grants_all(earlier, Perms::ADMIN))
 }
 
-/// Whether the ACL that the parent has `now` may replace `acl`: it adds only what the parent itself has gained since it
-/// had the ACL `at_deletion`.
-fn can_follow_parent(acl: &Acl, now: &Acl, at_deletion: Option<&Acl>) -> bool {
-    let gains = Acl(beyond(now, acl).collect());
-    let regains = without_newcomers(&gains, at_deletion.unwrap_or(now));
-    !acl.is_for_subtree() && regains.0.is_empty()
+/// Whether a znode was deleted without some of these `grants`, although its parent had them.
+fn has_withheld(deletion: &Deletion, grants: &Acl) -> bool {
+    let Some(parents_acl) = &deletion.parents_acl else { return true };
+    let withheld = Acl(beyond(parents_acl, &deletion.acl).collect());
+    !without_newcomers(grants, &withheld).0.is_empty()
 }
 
 /// What an older ACL lacks, nobody has lost. But it does not tell what they have lost later, either.
