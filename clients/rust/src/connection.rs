@@ -8,6 +8,7 @@ pub(crate) mod authorized_transport;
 pub(crate) mod connection_pool;
 mod connector;
 mod dialer;
+mod fresh_connections;
 mod handshake_probe;
 mod idle_check;
 mod message_scanner;

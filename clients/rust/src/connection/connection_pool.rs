@@ -4,23 +4,15 @@
 //! pool opens as many connections as the streams need.
 
 use std::sync::{Arc, Weak};
-use std::time::Duration;
 
-use futures_util::FutureExt as _;
-use futures_util::future::{BoxFuture, Shared, WeakShared};
 use quorate_sync::Mutex;
-use tokio::time::{Instant, sleep_until};
 
-use crate::connection::{Connection, ConnectionManager};
+use crate::connection::ConnectionManager;
+use crate::connection::fresh_connections::FreshConnections;
 
 /// Maximum number of long-lived streams on one connection. Servers and proxies allow at least 100 streams. The rest is
 /// for short calls.
 const STREAMS_MAX: usize = 64;
-
-/// The least time between two [fresh connections](ConnectionPool::dial_fresh), however many calls ask for one.
-const FRESH_INTERVAL: Duration = Duration::from_secs(1);
-
-type Dial = BoxFuture<'static, Option<Arc<Connection>>>;
 
 #[derive(Debug)]
 pub(crate) struct ConnectionPool {
@@ -30,14 +22,13 @@ pub(crate) struct ConnectionPool {
     more: Mutex<Vec<Weak<ConnectionManager>>>,
     /// See [`ConnectionPool::lease_spare`].
     spare: Mutex<Weak<ConnectionManager>>,
-    /// The last attempt of [`ConnectionPool::dial_fresh`], and until when it is shared.
-    fresh: Mutex<Option<(Instant, WeakShared<Dial>)>>,
+    pub(crate) fresh: FreshConnections,
 }
 
 impl ConnectionPool {
     /// Creates a pool that begins with the connection `first`.
     pub(crate) fn new(first: Arc<ConnectionManager>) -> ConnectionPool {
-        ConnectionPool { first, more: Mutex::default(), spare: Mutex::default(), fresh: Mutex::default() }
+        ConnectionPool { first, more: Mutex::default(), spare: Mutex::default(), fresh: FreshConnections::default() }
     }
 
     /// Returns a pool that has connections only to servers that read tokens: this one, or a new one.
@@ -79,45 +70,6 @@ impl ConnectionPool {
         let new = Arc::new(self.first.sibling());
         *spare = Arc::downgrade(&new);
         new
-    }
-
-    /// Dials a connection for a single call, which a balancer may pass to another server. Tries until it has one. The
-    /// connection closes after the last call that has got it.
-    pub(crate) async fn dial_fresh(&self) -> Arc<Connection> {
-        loop {
-            if let Some(connection) = self.fresh_attempt().await {
-                return connection;
-            }
-        }
-    }
-
-    /// All calls share an attempt for [`FRESH_INTERVAL`]. Then the next one begins, also if that one hangs.
-    fn fresh_attempt(&self) -> Shared<Dial> {
-        let mut fresh = self.fresh.lock();
-        if let Some((until, attempt)) = &*fresh
-            && Instant::now() < *until
-            && let Some(attempt) = attempt.upgrade()
-        {
-            return attempt;
-        }
-        let until = Instant::now() + FRESH_INTERVAL;
-        let connections = self.first.sibling();
-        let dial = async move {
-            let connection = connections.get().await.ok();
-            if connection.is_none() {
-                sleep_until(until).await;
-            }
-            connection
-        };
-        let attempt = dial.boxed().shared();
-        *fresh = attempt.downgrade().map(|attempt| (until, attempt));
-        // The attempt stays if its caller leaves. Otherwise the next caller would begin another one.
-        let kept = attempt.clone();
-        tokio::spawn(async move {
-            sleep_until(until).await;
-            drop(kept);
-        });
-        attempt
     }
 }
 

@@ -23,6 +23,7 @@ pub(super) async fn avoid_faulty_server(core: &Core, session: &SessionCredential
     if connections.address_count() > 1 {
         return pending().await;
     }
+    let fresh = &core.channel_connections.fresh;
     let mut checked_at = Instant::now();
     loop {
         sleep_until(checked_at + PATIENCE).await;
@@ -33,8 +34,9 @@ pub(super) async fn avoid_faulty_server(core: &Core, session: &SessionCredential
             continue;
         }
         let deadline = Instant::now() + PATIENCE;
-        let Ok(second) = timeout_at(deadline, core.channel_connections.dial_fresh()).await else { continue };
+        let Ok(second) = timeout_at(deadline, fresh.get(connections)).await else { continue };
         let Ok((_, reply)) = touch(core, &second, session, deadline).await else { continue };
+        fresh.keep(second);
         let header = reply.header.unwrap_or_default();
         core.observed.record(Header::from(&header), Timeline::of(&header));
         if connection.is_silent_unlike(header.server_id, PATIENCE) {

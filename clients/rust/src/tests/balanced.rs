@@ -230,3 +230,24 @@ async fn connection_attempts_that_hang_cost_no_session() {
         kept.expect("in time").expect("confirmed");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn copies_of_keep_alives_stay_on_a_second_connection_that_replies() {
+    let fake = FakeEnsemble::default();
+    let client = fake.builder().addresses(["proxy:1"]).independent_calls().build();
+    let session = client.open_raw(Duration::from_secs(10)).await.expect("opened").credential;
+    fake.state.lock().routes.push_back(3);
+    client.keep_alive_once(&session).await.expect("confirmed");
+    fake.state.lock().frozen.insert(3);
+    let mut keep_alives = JoinSet::new();
+    for _ in 0..20 {
+        let client = client.clone();
+        let session = session.clone();
+        keep_alives.spawn(async move { client.keep_alive_once(&session).await });
+        sleep(Duration::from_millis(250)).await;
+    }
+    for kept in keep_alives.join_all().await {
+        kept.expect("confirmed");
+    }
+    assert_eq!(fake.state.lock().connections, 2);
+}
