@@ -76,6 +76,18 @@ export async function withoutLostAccess(top, earlier, present, changes) {
     };
     return !protects(acl) && [znode.path, ...newAncestors].every(hasPassedOn);
   };
+  /**
+   * Whether a znode that was created again has the users of the `last` ACL at most, or has got further ones from its
+   * parent. Hidden digests count by their names, which is enough for a value that was public.
+   * @param {Api.TreeNode} znode @param {Entries} last
+   */
+  const isAsClosed = (znode, last) => {
+    const now = present.get(znode.path)?.acl;
+    if (!now) return false;
+    const parentsAcl = present.get(parentOf(znode.path))?.acl;
+    const isFromParent = parentsAcl && beyond(now, parentsAcl).length === 0;
+    return beyond(now, last).length === 0 || (isFromParent && canFollowParent(znode, last, now));
+  };
   const after = new Map([...present].map(([path, { acl }]) => [path, acl]));
   /** @type {Map<string, Entries>} The ACLs that znodes with own changes would have now, had they not been deleted. */
   const undeleted = new Map();
@@ -91,7 +103,8 @@ export async function withoutLostAccess(top, earlier, present, changes) {
     const last = ends.find(({ isSuccessor }) => !isSuccessor) ?? { acl: then, parentsAcl: undefined, stat };
     const hasSameValue = last.stat.mzxid === stat.mzxid;
     if (present.has(path)) {
-      return { ...znode, acl: hasSameValue ? withLastReaders(then, last.acl, present.get(path)?.acl) : then };
+      const mayExpose = hasSameValue && (isPrivate(then) || !isAsClosed(znode, last.acl));
+      return { ...znode, acl: mayExpose ? withLastReaders(then, last.acl) : then };
     }
     const parent = byPath.get(parentOf(path));
     const isProtected = ["/", ...lineageOf(parentOf(path))].some((above) => protects(after.get(above)));
@@ -302,12 +315,10 @@ function sharesAnOwner(earlier, other) {
 
 /**
  * For a znode that was created again. It keeps its present ACL, which has to suit the readers of the earlier value.
- * If that value was public, it is enough that a hidden digest has the same name.
- * @param {Entries} then @param {Entries} last @param {Entries | undefined} now
+ * @param {Entries} then @param {Entries} last
  */
-function withLastReaders(then, last, now) {
-  const isAsClosed = !isPrivate(then) && now && beyond(now, last).length === 0;
-  if (beyond(then, last).length === 0 || !isPrivate(last) || isAsClosed) return then;
+function withLastReaders(then, last) {
+  if (beyond(then, last).length === 0 || !isPrivate(last)) return then;
   return withProtectionOf(withCallersIdentities(grantsOf(last)), then);
 }
 

@@ -603,6 +603,7 @@ fn open_znode_inherits_digests_if_nobody_has_lost_access_to_it() {
         ("deleteall DIR --yes; create DIR v; access add TOP jwt:local/eve:r", "undo KEY"),
         ("protect DIR TEAM --yes; deleteall DIR --yes", "undo TOP"),
         ("deleteall DIR --yes; create DIR v", "undo TOP"),
+        ("delete KEY; create KEY v; access add TOP jwt:local/eve:r", "undo TOP"),
     ];
     for (number, (later, undo)) in cases.into_iter().enumerate() {
         let named = |text: &str| {
@@ -616,6 +617,7 @@ fn open_znode_inherits_digests_if_nobody_has_lost_access_to_it() {
             admin.ok(&named(command));
         }
         ann.ok(&named(&format!("{undo} --at {start} --yes")));
+        assert_eq!(ann.ok(&named("get KEY")).trim_end(), "secret");
         let inherited = admin.ok(&named("getAcl TOP")).replace("subtree:protected:\n", "");
         assert_eq!(admin.ok(&named("getAcl KEY")), inherited, "{later}");
     }

@@ -74,8 +74,10 @@ impl LostAccess<'_> {
             let Some(then) = znode.acl.clone() else { continue };
             let own = self.last.at(&znode.path).find(|deletion| deletion.change.stat.czxid == znode.stat.czxid);
             if present.znodes.contains_key(&znode.path) {
-                if let Some(own) = own.filter(|own| had_same_value(own, znode)) {
-                    znode.acl = Some(self.with_last_readers(then, &own.acl, present.acl(&znode.path)));
+                if let Some(own) = own.filter(|own| had_same_value(own, znode))
+                    && !(grants_all(&then, Perms::READ) && self.is_as_closed(znode, &own.acl, present))
+                {
+                    znode.acl = Some(self.with_last_readers(then, &own.acl));
                 }
                 continue;
             }
@@ -146,11 +148,18 @@ impl LostAccess<'_> {
         !acl.is_for_subtree() && paths.all(has_passed_on)
     }
 
-    /// For a znode that was created again. It keeps the ACL that it has `now`, which has to suit the readers of the
-    /// earlier value. If that value was public, it is enough that a masked digest has the same name.
-    fn with_last_readers(&self, then: Acl, last: &Acl, now: Option<&Acl>) -> Acl {
-        let is_as_closed = grants_all(&then, Perms::READ) && now.is_some_and(|now| !is_stricter(last, now));
-        if !is_stricter(last, &then) || grants_all(last, Perms::READ) || is_as_closed {
+    /// Whether a znode that was created again has the users of the `last` ACL at most, or has got further ones from its
+    /// parent. Masked digests count by their names, which is enough for a value that was public.
+    fn is_as_closed(&self, znode: &TreeNode, last: &Acl, present: &Present) -> bool {
+        let Some(now) = present.acl(&znode.path) else { return false };
+        let parents_acl = parent_of(&znode.path).and_then(|parent| present.acl(parent));
+        let is_from_parent = parents_acl.is_some_and(|parents_acl| !is_stricter(parents_acl, now));
+        !is_stricter(last, now) || is_from_parent && self.can_follow_parent(znode, last, now, present)
+    }
+
+    /// For a znode that was created again. It keeps its present ACL, which has to suit the readers of the earlier value.
+    fn with_last_readers(&self, then: Acl, last: &Acl) -> Acl {
+        if !is_stricter(last, &then) || grants_all(last, Perms::READ) {
             return then;
         }
         with_protection_of(self.with_callers_identities(&for_descendants(last)), &then)
