@@ -59,34 +59,33 @@ export async function withoutLostAccess(top, earlier, present, changes) {
 
   const byPath = new Map(earlier.map((znode) => [znode.path, znode]));
   /**
-   * Whether the ACL that the parent has `now` may replace `acl`. It may add only users who are new to the subtree:
-   * neither the znode nor an ancestor that was created again has ever withheld access from them.
+   * Whether the ACL `now` may take the place of a znode's `acl`. It may add only users who are new to the subtree:
+   * they come from an ancestor that was never deleted, and no deleted znode below it has withheld access from them.
    * @param {Api.TreeNode} znode @param {Entries} acl @param {Entries} now
    */
-  const canFollowParent = (znode, acl, now) => {
+  const addsOnlyNewcomers = (znode, acl, now) => {
     const gains = beyond(now, acl);
     if (gains.length === 0) return true;
-    const newAncestors = lineageOf(parentOf(znode.path)).filter((path) =>
-      isAfter(present.get(path)?.czxid, znode.stat),
-    );
+    const newPaths = lineageOf(znode.path).filter((path) => isAfter(present.get(path)?.czxid, znode.stat));
     const hasPassedOn = (/** @type {string} */ path) => {
       const then = byPath.get(path);
       const ends = then ? endsOf(then) : [];
       return ends.length > 0 && !ends.some((end) => hasWithheld(end, gains));
     };
-    return !protects(acl) && [znode.path, ...newAncestors].every(hasPassedOn);
+    const hasInherited = (/** @type {string} */ path) =>
+      beyond(gains, present.get(parentOf(path))?.acl ?? []).length === 0;
+    return (
+      !protects(acl) && hasPassedOn(znode.path) && newPaths.every((path) => hasPassedOn(path) && hasInherited(path))
+    );
   };
   /**
-   * Whether a znode that was created again has the users of the `last` ACL at most, or has got further ones from its
-   * parent. Hidden digests count by their names, which is enough for a value that was public.
+   * Whether a znode that was created again is private, and has the users of the `last` ACL or newcomers. Hidden
+   * digests count by their names, which is enough for a value that was public.
    * @param {Api.TreeNode} znode @param {Entries} last
    */
   const isAsClosed = (znode, last) => {
     const now = present.get(znode.path)?.acl;
-    if (!now) return false;
-    const parentsAcl = present.get(parentOf(znode.path))?.acl;
-    const isFromParent = parentsAcl && beyond(now, parentsAcl).length === 0;
-    return beyond(now, last).length === 0 || (isFromParent && canFollowParent(znode, last, now));
+    return now && isPrivate(now) && addsOnlyNewcomers(znode, last, now);
   };
   const after = new Map([...present].map(([path, { acl }]) => [path, acl]));
   /** @type {Map<string, Entries>} The ACLs that znodes with own changes would have now, had they not been deleted. */
@@ -154,7 +153,7 @@ export async function withoutLostAccess(top, earlier, present, changes) {
     if (hasHiddenDigest({ acl }) && !hasHiddenDigest(znode)) {
       const inherited = isProtected && parentNow && grantsOf(parentNow);
       const wasProtected = ["/", ...lineageOf(path)].some((above) => protects(byPath.get(above)?.acl));
-      const isSafe = inherited && canFollowParent(znode, acl, inherited);
+      const isSafe = inherited && addsOnlyNewcomers(znode, acl, inherited);
       if (inherited && (areSame(acl, inherited) || (isSafe && isOpen(then) && !wasProtected))) {
         heirs.add(path);
         acl = inherited;

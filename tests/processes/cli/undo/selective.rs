@@ -624,6 +624,29 @@ fn open_znode_inherits_digests_if_nobody_has_lost_access_to_it() {
 }
 
 #[test]
+fn new_parent_makes_no_newcomer_of_one_who_has_lost_a_public_value() {
+    let Shop { ann, .. } = &Shop::start();
+    let cases = [
+        "protect DIR ANN --yes; deleteall DIR --yes; put KEY x",
+        "protect DIR ANN,BOB --yes; access remove DIR jwt:local/bob; deleteall DIR --yes; create DIR v ANN,BOB; \
+         create KEY x ANN,BOB",
+    ];
+    for (number, later) in cases.into_iter().enumerate() {
+        let named = |text: &str| {
+            let text = text.replace("KEY", "DIR/key").replace("DIR", "TOP/dir").replace("TOP", &format!("/{number}"));
+            text.replace("ANN", "jwt:local/ann:cdrwa").replace("BOB", "jwt:local/bob:r")
+        };
+        ann.ok(&named("put KEY secret"));
+        let start = ann.last_zxid();
+        ann.ok(&named("setAcl TOP ANN"));
+        for command in later.split("; ") {
+            ann.ok(&named(command));
+        }
+        check(ann.run(&named(&format!("undo TOP --at {start} --yes"))), 1, "would show the earlier content");
+    }
+}
+
+#[test]
 fn value_goes_back_into_a_new_znode_unless_it_was_hidden_from_its_readers() {
     let Shop { server, files, ann, .. } = &Shop::start();
     let admin = &Terminal::with_token(server, files, "tom --tenant shop --scope znode:read,znode:write,tenant:admin");

@@ -118,7 +118,7 @@ impl LostAccess<'_> {
                 // The caller cannot write these digests of a later ACL, but the znode may be able to inherit them.
                 let may_be_protected = acls_above().any(|acl| acl.is_none_or(Acl::is_for_subtree));
                 let parents_acl = acls_above().next().flatten();
-                let is_safe = parents_acl.is_some_and(|now| self.can_follow_parent(znode, &acl, now, present));
+                let is_safe = parents_acl.is_some_and(|now| self.adds_only_newcomers(znode, &acl, now, present));
                 let inherits = place.is_some_and(|place| place.is_protected && acl == for_descendants(place.after))
                     || may_be_protected && is_safe && self.merely_open.contains(&znode.path);
                 if inherits {
@@ -134,27 +134,34 @@ impl LostAccess<'_> {
         Ok(narrowed)
     }
 
-    /// Whether the ACL that the parent has `now` may replace `acl`. It may add only users who are new to the subtree:
-    /// neither the znode nor an ancestor that was created again has ever withheld access from them.
-    fn can_follow_parent(&self, znode: &TreeNode, acl: &Acl, now: &Acl, present: &Present) -> bool {
+    /// Whether the ACL `now` may take the place of a znode's `acl`. It may add only users who are new to the subtree:
+    /// they come from an ancestor that was never deleted, and no deleted znode below it has withheld access from them.
+    fn adds_only_newcomers(&self, znode: &TreeNode, acl: &Acl, now: &Acl, present: &Present) -> bool {
         let gains = Acl(beyond(now, acl).collect());
         if gains.0.is_empty() {
             return true;
         }
         let is_new = |path: &&str| present.stat(path).is_some_and(|now| now.czxid > znode.stat.czxid);
-        let mut paths = lineage_of(&znode.path).filter(|path| *path == znode.path || is_new(path));
+        let new_paths = Vec::from_iter(lineage_of(&znode.path).filter(is_new));
         let has_passed_on =
             |path: &str| self.last.at(path).next().is_some() && !self.last.at(path).any(|it| has_withheld(it, &gains));
-        !acl.is_for_subtree() && paths.all(has_passed_on)
+        let has_inherited = |path: &str| {
+            let parents_acl = match parent_of(path) {
+                Some(parent) => present.acl(parent),
+                None => self.above_chroot.first().and_then(Option::as_ref),
+            };
+            parents_acl.is_some_and(|parents_acl| !is_stricter(parents_acl, &gains))
+        };
+        !acl.is_for_subtree()
+            && has_passed_on(&znode.path)
+            && new_paths.into_iter().all(|path| has_passed_on(path) && has_inherited(path))
     }
 
-    /// Whether a znode that was created again has the users of the `last` ACL at most, or has got further ones from its
-    /// parent. Masked digests count by their names, which is enough for a value that was public.
+    /// Whether a znode that was created again is private, and has the users of the `last` ACL or newcomers. Masked
+    /// digests count by their names, which is enough for a value that was public.
     fn is_as_closed(&self, znode: &TreeNode, last: &Acl, present: &Present) -> bool {
         let Some(now) = present.acl(&znode.path) else { return false };
-        let parents_acl = parent_of(&znode.path).and_then(|parent| present.acl(parent));
-        let is_from_parent = parents_acl.is_some_and(|parents_acl| !is_stricter(parents_acl, now));
-        !is_stricter(last, now) || is_from_parent && self.can_follow_parent(znode, last, now, present)
+        !grants_all(now, Perms::READ) && self.adds_only_newcomers(znode, last, now, present)
     }
 
     /// For a znode that was created again. It keeps its present ACL, which has to suit the readers of the earlier value.
