@@ -170,6 +170,7 @@ impl Client {
                 (is_child && changes_children && self.may_read(&change.parent_acl), self.may_read(&change.acl))
             }
         };
+        let shows_previous_data = self.watch.with_previous_data && may_see && self.may_read(&change.previous_acl);
         (is_sent && !self.watch.exclude.contains(change.kind)).then(|| Event {
             kind: change.kind,
             zxid: change.zxid,
@@ -177,7 +178,7 @@ impl Client {
             path: change.path.clone(),
             stat: change.stat,
             data: change.data.clone().filter(|_| self.watch.with_data && may_see),
-            previous_data: change.previous_data.clone().filter(|_| self.watch.with_previous_data && may_see),
+            previous_data: change.previous_data.clone().filter(|_| shows_previous_data),
         })
     }
 
