@@ -33,4 +33,5 @@ pub(crate) const SEEDS: &[(u64, &str)] = &[
     (21249, "in the checker: the report of a touch was lost after an earlier message of the same turn"),
     (27929, "in the model: a late request opened a session after all sessions had expired"),
     (483, "an observer whose memory and files were both damaged did not repair itself from the only voter"),
+    (3546, "in the checker: a server without spare memory refused a tree of the past as too large"),
 ];

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_replica::{ClientInput, Control, Delivery, Input, Order, Question, Replica};
+use quorate_replica::{ClientInput, Control, Delivery, Input, Order, Question, Replica, SpareMemory};
 use quorate_runtime::durable::LogReader;
 use quorate_storage::SimDisk;
 use quorate_tree::{Tree, WalkItem};
@@ -37,6 +37,8 @@ impl PastTrees {
 
     /// Returns how many of the states the server has. It bypasses the driver, so the run has to end afterwards.
     pub(crate) fn check(&self, replica: &mut Replica, now: Now) -> usize {
+        // A server that lacks memory would rightly refuse to roll back much.
+        replica.step(Input::Control(Control::SpareMemory(SpareMemory::default())), now);
         replica.step(Input::Client(ClientInput::Open { outbox: OUTBOX, order: Order::None }), now);
         let mut equal = 0;
         for (zxid, expected) in &self.0 {
