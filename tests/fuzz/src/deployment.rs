@@ -94,6 +94,12 @@ pub(crate) fn stop_deployment() {
     }
 }
 
+/// A directory that only `close` deletes. The last server still runs when the fuzzer exits and drops its thread-local
+/// state, and a server that loses its files ends the process with an error.
+pub(crate) fn new_server_dir() -> TempDir {
+    tempfile::Builder::new().disable_cleanup(true).tempdir().expect("a temporary directory can be created")
+}
+
 pub(crate) fn new_runtime() -> Runtime {
     tokio::runtime::Builder::new_current_thread().enable_all().build().expect("the runtime starts")
 }
@@ -107,8 +113,10 @@ impl Deployment {
     }
 
     async fn stop(self) {
-        self.open.server.stop().await;
-        self.secured.server.stop().await;
+        for site in [self.open, self.secured] {
+            site.server.stop().await;
+            site.dir.close().expect("the directory can be deleted");
+        }
     }
 
     pub(crate) fn choose_caller(&self, choices: &mut Choices<'_>) -> Caller<'_> {
@@ -124,7 +132,7 @@ impl Deployment {
 
 impl Site {
     async fn start(has_auth_file: bool) -> Site {
-        let dir = tempfile::tempdir().expect("a temporary directory can be created");
+        let dir = new_server_dir();
         let tokens = write_auth_file(&dir);
         let auth = has_auth_file.then(|| dir.path().join("auth.toml"));
         let server = start_server(Settings { auth, ..settings(&dir) }).await;

@@ -43,7 +43,7 @@ fn check(name: &str, count: u64, make_input: fn(&[u8], &mut Rng) -> Vec<u8>) {
         (target.run)(&input);
     }
     INPUT.take();
-    // The end of the thread would delete the data of running servers, which then exit the process.
+    // The end of the thread would leave the data of the servers behind.
     stop_deployment();
     stop_instance();
     for (operation, outcomes) in hits::so_far() {

@@ -14,7 +14,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio::runtime::Runtime;
 
 use super::codec::{HANDSHAKES, REQUESTS, messages_in};
-use crate::deployment::{TIMEOUT, new_runtime, settings, start_server};
+use crate::deployment::{TIMEOUT, new_runtime, new_server_dir, settings, start_server};
 use crate::hits;
 
 /// Short, because the clients do not close their sessions: with a longer timeout, thousands would be open at a time.
@@ -28,7 +28,7 @@ struct Instance {
     runtime: Runtime,
     server: Server,
     connections: u32,
-    _dir: tempfile::TempDir,
+    dir: tempfile::TempDir,
 }
 
 thread_local! {
@@ -37,18 +37,19 @@ thread_local! {
 
 fn start_instance() -> Instance {
     let runtime = new_runtime();
-    let dir = tempfile::tempdir().expect("a temporary directory can be created");
+    let dir = new_server_dir();
     let mut settings = settings(&dir);
     settings.zookeeper.zookeeper_words = Some(vec!["*".to_owned()]);
     settings.zookeeper.zookeeper_session_timeout_ms_min = Some(SESSION_TIMEOUT_MS);
     let server = runtime.block_on(start_server(settings));
-    Instance { runtime, server, connections: 0, _dir: dir }
+    Instance { runtime, server, connections: 0, dir }
 }
 
 /// Stops the server of this thread, if it has one, and then deletes its data.
 pub(crate) fn stop_instance() {
     if let Some(instance) = INSTANCE.take() {
         instance.runtime.block_on(instance.server.stop());
+        instance.dir.close().expect("the directory can be deleted");
     }
 }
 
