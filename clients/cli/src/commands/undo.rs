@@ -188,7 +188,7 @@ impl Undo {
         let earlier = &source.earlier;
         let plan = plan::back_to(earlier, present, &source.selection);
         let created = Vec::from_iter(plan.changes.iter().filter_map(Change::created).cloned());
-        acls::check_digests(&created)?;
+        acls::check_digests(&created, client).await?;
         acls::check_privacy(&plan, earlier, present)?;
         let are_new = true;
         let destination = Destination::read(client, &created, are_new).await?;

@@ -548,6 +548,8 @@ fn closed_parent_gives_a_znode_no_more_than_the_public_had_and_no_masked_digest(
     admin.ok("deleteall /top/dir --yes");
     ann.ok(&format!("--chroot /top/dir undo / --at {start} --yes"));
     assert_eq!(admin.ok("getAcl /top/dir/key"), inherited);
+    admin.ok("deleteall /top/dir --yes");
+    check(ann.run(&format!("--chroot /top/dir/key undo / --at {start} --yes")), 3, "parent /top/dir does not exist");
 
     // A part that was opened on purpose inherits nothing.
     admin.ok("create /top/open v world:anyone:cdrwa");

@@ -10,7 +10,7 @@ use crate::commands::apply::present::Present;
 use crate::commands::export_document::ImportedZnode;
 use crate::document::hex;
 use crate::exit::Failure;
-use crate::exposure::grants_all;
+use crate::exposure::{grants_all, parent_of};
 use crate::text::escape_line;
 
 /// The history does not list changes of ACLs. If one has followed the txn `zxid`, a user who asks to undo the last
@@ -40,16 +40,28 @@ pub(super) async fn check_none_changed_after(
 }
 
 /// A server shows the digests in an ACL only to callers with ADMIN. A znode without them would lock its users out.
-pub(super) fn check_digests(created: &[ImportedZnode]) -> Result<(), Failure> {
+pub(super) async fn check_digests(created: &[ImportedZnode], client: &Client) -> Result<(), Failure> {
     let Some(masked) = created.iter().find(|znode| znode.acl.as_ref().is_some_and(has_masked_digest)) else {
         return Ok(());
     };
+    // Once that parent is back, the znode may be able to inherit the digests.
+    check_parent_of_chroot(client).await?;
     let message = format!(
         "the ACL of {} has digests that you may not see: to restore it, you need ADMIN, and also on its parent if that \
          was closed since",
         masked.path
     );
     Err(Error::new(Reason::NoAuth, message).into())
+}
+
+async fn check_parent_of_chroot(client: &Client) -> Result<(), Error> {
+    let (outside, chroot) = client.outside_chroot("/");
+    let Some(parent) = parent_of(&chroot) else { return Ok(()) };
+    if outside.exists(parent).await.is_ok_and(|existence| existence.stat.is_none()) {
+        let message = format!("nothing was changed: the chroot's parent {} does not exist", escape_line(parent));
+        return Err(Error::new(Reason::NoParent, message));
+    }
+    Ok(())
 }
 
 /// Refuses to put a private value, or the content of a protected subtree, where others could read it.
