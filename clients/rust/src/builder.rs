@@ -287,6 +287,7 @@ impl Builder {
             wide_watch_connections: new_pool(dialer.clone()),
             channel_connections: new_pool(dialer),
             observed: Arc::clone(&observed),
+            keep_alive_latency: Arc::default(),
             credentials: self.credentials,
             ids: self.idempotent_writes.then(RequestIds::for_client).flatten(),
             request_timeout,

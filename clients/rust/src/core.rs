@@ -2,6 +2,7 @@
 
 pub(crate) mod backoff;
 pub(crate) mod execute;
+pub(crate) mod keep_alive_latency;
 pub(crate) mod observed_state;
 pub(crate) mod request_ids;
 
@@ -13,6 +14,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use tonic::Status;
 
 use self::execute::wait_before_retry;
+use self::keep_alive_latency::KeepAliveLatency;
 use self::observed_state::ObservedState;
 use self::request_ids::RequestIds;
 use crate::connection::authorized_transport::AuthorizedTransport;
@@ -50,6 +52,7 @@ pub(crate) struct Core {
     /// For the watches of a gateway that have [reserved](Connection::reserve_wide_window) a wide window.
     pub(crate) wide_watch_connections: Arc<ConnectionPool>,
     pub(crate) observed: Arc<ObservedState>,
+    pub(crate) keep_alive_latency: Arc<KeepAliveLatency>,
     pub(crate) credentials: Credentials,
     /// Request ids of writes without a session; `None` if writes are not idempotent.
     pub(crate) ids: Option<Arc<RequestIds>>,
@@ -104,6 +107,7 @@ impl Core {
             watch_connections: pool(&self.watch_connections),
             wide_watch_connections: pool(&self.wide_watch_connections),
             observed: Arc::clone(&self.observed),
+            keep_alive_latency: Arc::clone(&self.keep_alive_latency),
             credentials,
             ids: self.idempotent_writes.then(RequestIds::for_client).flatten(),
             ..*self

@@ -121,11 +121,13 @@ impl Client {
         let request = v1::KeepAliveRequest { session: Some(session.to_wire()), token: None };
         let keep_alive = WireOperation::KeepAlive(request);
         let client = self.without_session();
+        let sent_at = Instant::now();
         let Response { zxid, reply } = tokio::select! {
             biased;
             response = client.execute(keep_alive, false, CallOptions::default()) => response?,
-            kept = Box::pin(single_address::avoid_faulty_server(&self.core, session)) => return Ok(kept),
+            kept = Box::pin(single_address::avoid_faulty_server(&self.core, session, sent_at)) => return Ok(kept),
         };
+        self.core.keep_alive_latency.record(sent_at);
         let WireReply::KeepAlive(kept) = reply else { return Err(Error::unexpected_reply()) };
         match SessionState::from_wire(kept.state()) {
             SessionState::Connected => Ok(KeptAlive { timeout: Duration::from_millis(kept.timeout_ms.into()), zxid }),

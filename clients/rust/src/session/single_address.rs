@@ -18,16 +18,20 @@ use crate::{Header, SessionCredential, Timeline};
 const PATIENCE: Duration = Duration::from_secs(2);
 
 /// Runs while a keep-alive is unanswered. Returns only if a copy of it has a reply.
-pub(super) async fn avoid_faulty_server(core: &Core, session: &SessionCredential) -> KeptAlive {
+pub(super) async fn avoid_faulty_server(core: &Core, session: &SessionCredential, sent_at: Instant) -> KeptAlive {
     let connections = core.call_connections();
     if connections.address_count() > 1 {
         return pending().await;
     }
     let fresh = &core.channel_connections.fresh;
-    let mut checked_at = Instant::now();
+    let mut checked_at = sent_at;
     loop {
         sleep_until(checked_at + PATIENCE).await;
         checked_at = Instant::now();
+        // Copies would only add to the load of a slow ensemble or link.
+        if !core.keep_alive_latency.is_late(sent_at) {
+            continue;
+        }
         let Some(connection) = connections.current().filter(|it| it.grpc_channel.is_some()) else { continue };
         // On a balanced connection, the health check may reach another server than the keep-alive.
         if !connection.is_balanced() && connection.check_health().await {

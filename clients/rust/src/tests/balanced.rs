@@ -251,3 +251,26 @@ async fn copies_of_keep_alives_stay_on_a_second_connection_that_replies() {
     }
     assert_eq!(fake.state.lock().connections, 2);
 }
+
+#[tokio::test(start_paused = true)]
+async fn ensemble_that_is_known_to_be_slow_gets_no_copies_of_keep_alives() {
+    let fake = FakeEnsemble::default();
+    let client = fake.builder().addresses(["proxy:1"]).independent_calls().build();
+    let session = client.open_raw(Duration::from_secs(30)).await.expect("opened").credential;
+    fake.state.lock().routes.push_back(3);
+    fake.state.lock().faults.extend([Fault::Slow(Duration::from_secs(5)); 20]);
+    client.keep_alive_once(&session).await.expect("confirmed");
+    fake.state.lock().touches.clear();
+    let connections = fake.state.lock().connections;
+    for _ in 0..3 {
+        client.keep_alive_once(&session).await.expect("confirmed");
+    }
+    assert_eq!(fake.state.lock().touches.len(), 0);
+    assert_eq!(fake.state.lock().connections, connections);
+
+    fake.state.lock().faults.clear();
+    client.keep_alive_once(&session).await.expect("confirmed");
+    fake.state.lock().frozen.insert(3);
+    let kept = timeout(Duration::from_secs(3), client.keep_alive_once(&session)).await;
+    kept.expect("in time").expect("confirmed");
+}
