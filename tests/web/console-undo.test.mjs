@@ -386,6 +386,23 @@ test("an open znode inherits digests and a new user from a parent that was creat
   assert.deepEqual((await admin.send("GET", "tree/team/dir/key?with=acl")).znodes[0].acl, [...team, eve]);
 });
 
+test("a public value that was closed does not go back below a parent that was created again", async (t) => {
+  const { server, ann } = await startShop(t);
+  const client = new Client(server.http, ann);
+  const acl = [{ scheme: "jwt", id: "local/ann", perms: "cdrwa" }];
+  const shared = [...acl, { scheme: "jwt", id: "local/bob", perms: "r" }];
+  await client.put({ "/team/dir": "new", "/team/dir/key": "secret", "/team/other": "right" });
+  await client.put({ "/team/other": "wrong" });
+  for (const path of ["team", "team/dir", "team/dir/key"]) await client.send("PUT", `acls/${path}`, { acl });
+  await client.multi(["/team/dir/key", "/team/dir"].map((path) => ({ op: "delete", path })));
+  await client.multi(["/team/dir", "/team/dir/key"].map((path) => ({ op: "create", path, data: "new", acl: shared })));
+  const page = await openConsole(t, server.http, "#/tree/team?tab=history");
+  await signIn(page, ann);
+  await undoAllButtons(transactionWith(page, "1 changed")).click();
+  await shows(page, "/team/dir/key was private then or later, and others could read it now");
+  assert.equal(await client.get("/team/dir/key"), "new");
+});
+
 test("the preview names a znode that cannot get the passwords of its closed parent", async (t) => {
   const { server, ann, mint } = await startShop(t);
   const admin = new Client(server.http, mint("tom", "znode:read,znode:write,tenant:admin", "--tenant", "shop"));
