@@ -5,6 +5,9 @@ use std::time::Duration;
 use quorate_sync::Mutex;
 use tokio::time::Instant;
 
+/// How much longer than its predecessor a reply may take. After one of 4 s, a session of 10 s still has time for a copy.
+const MARGIN: Duration = Duration::from_secs(1);
+
 /// Has the sample of the keep-alive that was sent last. One that was overtaken has met a slow server or connection, and
 /// says little about the next one.
 #[derive(Debug, Default)]
@@ -25,8 +28,8 @@ impl KeepAliveLatency {
         }
     }
 
-    /// Whether a keep-alive has waited half as long again as the newest one did.
+    /// Whether a keep-alive has waited clearly longer than the newest one did.
     pub(crate) fn is_late(&self, sent_at: Instant) -> bool {
-        self.0.lock().is_none_or(|newest| sent_at.elapsed() > newest.latency * 3 / 2)
+        self.0.lock().is_none_or(|newest| sent_at.elapsed() > newest.latency + MARGIN)
     }
 }

@@ -7,7 +7,7 @@
 use std::future::pending;
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep_until, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use super::KeptAlive;
 use super::queue_bypass::touch;
@@ -16,6 +16,9 @@ use crate::{Header, SessionCredential, Timeline};
 
 /// The time between two checks. A session of 10 s gets three of them if its keep-alives are sent after a third.
 const PATIENCE: Duration = Duration::from_secs(2);
+
+/// The reply to any other keep-alive can show that the ensemble is no longer slow.
+const LATENCY_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Runs while a keep-alive is unanswered. Returns only if a copy of it has a reply.
 pub(super) async fn avoid_faulty_server(core: &Core, session: &SessionCredential, sent_at: Instant) -> KeptAlive {
@@ -27,19 +30,21 @@ pub(super) async fn avoid_faulty_server(core: &Core, session: &SessionCredential
     let mut checked_at = sent_at;
     loop {
         sleep_until(checked_at + PATIENCE).await;
-        checked_at = Instant::now();
         // Copies would only add to the load of a slow ensemble or link.
-        if !core.keep_alive_latency.is_late(sent_at) {
-            continue;
+        while !core.keep_alive_latency.is_late(sent_at) {
+            sleep(LATENCY_CHECK_INTERVAL).await;
         }
+        checked_at = Instant::now();
         let Some(connection) = connections.current().filter(|it| it.grpc_channel.is_some()) else { continue };
         // On a balanced connection, the health check may reach another server than the keep-alive.
         if !connection.is_balanced() && connection.check_health().await {
             continue;
         }
-        let deadline = Instant::now() + PATIENCE;
+        let copied_at = Instant::now();
+        let deadline = copied_at + PATIENCE;
         let Ok(second) = timeout_at(deadline, fresh.get(connections)).await else { continue };
         let Ok((_, reply)) = touch(core, &second, session, deadline).await else { continue };
+        core.keep_alive_latency.record(copied_at);
         fresh.keep(second);
         let header = reply.header.unwrap_or_default();
         core.observed.record(Header::from(&header), Timeline::of(&header));

@@ -268,9 +268,15 @@ async fn ensemble_that_is_known_to_be_slow_gets_no_copies_of_keep_alives() {
     assert_eq!(fake.state.lock().touches.len(), 0);
     assert_eq!(fake.state.lock().connections, connections);
 
+    // The first keep-alive that gets past a frozen server shows the others that the ensemble is fast again.
     fake.state.lock().faults.clear();
-    client.keep_alive_once(&session).await.expect("confirmed");
     fake.state.lock().frozen.insert(3);
-    let kept = timeout(Duration::from_secs(3), client.keep_alive_once(&session)).await;
-    kept.expect("in time").expect("confirmed");
+    let first = timeout(Duration::from_millis(6_500), client.keep_alive_once(&session));
+    let second = async {
+        sleep(Duration::from_secs(4)).await;
+        timeout(Duration::from_millis(2_500), client.keep_alive_once(&session)).await
+    };
+    for kept in <[_; 2]>::from(tokio::join!(first, second)) {
+        kept.expect("in time").expect("confirmed");
+    }
 }
