@@ -386,6 +386,26 @@ test("an open znode inherits digests and a new user from a parent that was creat
   assert.deepEqual((await admin.send("GET", "tree/team/dir/key?with=acl")).znodes[0].acl, [...team, eve]);
 });
 
+test("a value goes back below a new parent that has got a further reader inside of a protection", async (t) => {
+  const { server, ann } = await startShop(t);
+  const client = new Client(server.http, ann);
+  const acl = [{ scheme: "jwt", id: "local/ann", perms: "cdrwa" }];
+  const shared = [...acl, { scheme: "jwt", id: "local/eve", perms: "r" }];
+  const lineage = ["/team/dir", "/team/dir/key"];
+  await client.put({ "/team/dir/key": "right" });
+  await client.multi(["create", "delete"].map((op) => ({ op, path: "/team/dir/key/marker" })));
+  await client.send("PUT", "acls/team", { acl: [...acl, { scheme: "subtree", id: "protected", perms: "" }] });
+  for (const path of lineage) await client.send("PUT", `acls${path}`, { acl });
+  await client.multi(lineage.toReversed().map((path) => ({ op: "delete", path })));
+  await client.multi(lineage.map((path) => ({ op: "create", path, data: "new" })));
+  for (const path of lineage) await client.send("PUT", `acls${path}`, { acl: shared });
+  const page = await openConsole(t, server.http, "#/tree/team/dir/key?tab=history");
+  await signIn(page, ann);
+  await undoAllButtons(transactionWith(page, "marker")).click();
+  await confirm(page, 0, 1, 0);
+  assert.equal(await client.get("/team/dir/key"), "right");
+});
+
 test("a public value that was closed does not go back below a parent that was created again", async (t) => {
   const { server, ann } = await startShop(t);
   const client = new Client(server.http, ann);

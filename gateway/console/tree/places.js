@@ -10,7 +10,7 @@ import { lineageOf, parentOf } from "../data/paths.js";
  * @property {Entries} [acl] Missing if the caller may not see it.
  * @property {string} [top] The top of the innermost protected subtree that has the znode, which may be the top itself.
  * @property {boolean} [isUnsure] An ACL that the caller may not see could protect the znode.
- * @property {string} [czxid] Only from `placesAbove`.
+ * @property {Api.Stat} [stat] Only from `placesAbove`.
  */
 
 /** @param {string} path @param {Entries | undefined} acl @param {Place} [parent] @returns {Place} */
@@ -36,7 +36,7 @@ export async function placesAbove(znodes, signal) {
   for (const { path, acl, stat, error } of results) {
     if (error?.code === "NO_NODE") missing.push(path);
     else if (error && error.code !== "NO_AUTH") throw new Error(error.detail);
-    else places.set(path, { ...placeOf(path, acl, places.get(parentOf(path))), czxid: stat?.czxid });
+    else places.set(path, { ...placeOf(path, acl, places.get(parentOf(path))), stat: stat ?? undefined });
   }
   return { places, missing };
 }

@@ -29,7 +29,7 @@ import { readSubtrees } from "./subtrees.js";
  * inherit come back `withoutDigests`.
  * @param {string} top
  * @param {Api.TreeNode[]} earlier Parents first, with the ancestors of the top as far as they are known.
- * @param {Map<string, { acl: Entries | undefined, czxid: string | undefined }>} present With the top's ancestors.
+ * @param {Map<string, { acl: Entries | undefined, stat: Api.Stat | undefined }>} present With the top's ancestors.
  * @param {Api.PastChange[]} changes Newest first, with those of the top's ancestors that were deleted.
  */
 export async function withoutLostAccess(top, earlier, present, changes) {
@@ -60,13 +60,16 @@ export async function withoutLostAccess(top, earlier, present, changes) {
   const byPath = new Map(earlier.map((znode) => [znode.path, znode]));
   /**
    * Whether the ACL `now` may take the place of a znode's `acl`. It may add only users who are new to the subtree:
-   * they come from an ancestor that was never deleted, and no deleted znode below it has withheld access from them.
+   * no deleted znode has withheld access from them, and they come from an ancestor that was never deleted, or from a
+   * later grant inside of its protection.
    * @param {Api.TreeNode} znode @param {Entries} acl @param {Entries} now
    */
   const addsOnlyNewcomers = (znode, acl, now) => {
     const gains = beyond(now, acl);
     if (gains.length === 0) return true;
-    const newPaths = lineageOf(znode.path).filter((path) => isAfter(present.get(path)?.czxid, znode.stat));
+    const isNew = (/** @type {string} */ path) => isAfter(present.get(path)?.stat?.czxid, znode.stat);
+    const lineage = ["/", ...lineageOf(znode.path)];
+    const stayedProtected = lineage.some((path) => !isNew(path) && protects(present.get(path)?.acl));
     const hasPassedOn = (/** @type {string} */ path) => {
       const then = byPath.get(path);
       const ends = then ? endsOf(then) : [];
@@ -74,8 +77,11 @@ export async function withoutLostAccess(top, earlier, present, changes) {
     };
     const hasInherited = (/** @type {string} */ path) =>
       beyond(gains, present.get(parentOf(path))?.acl ?? []).length === 0;
+    const hasLaterGrant = (/** @type {string} */ path) => stayedProtected && present.get(path)?.stat?.aversion !== 0;
     return (
-      !protects(acl) && hasPassedOn(znode.path) && newPaths.every((path) => hasPassedOn(path) && hasInherited(path))
+      !protects(acl) &&
+      hasPassedOn(znode.path) &&
+      lineage.filter(isNew).every((path) => hasPassedOn(path) && (hasInherited(path) || hasLaterGrant(path)))
     );
   };
   /**
@@ -113,7 +119,7 @@ export async function withoutLostAccess(top, earlier, present, changes) {
      * @param {Entries} acl @param {Entries | undefined} before @param {Entries | undefined} now
      */
     const afterParents = (acl, before, now) => {
-      if (!parent || !before || !isAfter(present.get(parent.path)?.czxid, stat)) {
+      if (!parent || !before || !isAfter(present.get(parent.path)?.stat?.czxid, stat)) {
         return withParentsChanges(acl, before, now, isProtected);
       }
       const [left, former] = afterDeletedParents(acl, before, endsOf(parent));

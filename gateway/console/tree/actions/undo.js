@@ -241,7 +241,6 @@ function exposes(present, { acl: then = OPEN }, at) {
  */
 async function withAncestors(top, at, subtree, needed, present, changes, { places, missing }) {
   if (needed.length === 0) return { wanted: [], narrowed: [], withoutDigests: [] };
-  const nearest = present.has(top) ? top : parentOf(missing[0] ?? top);
   // The ancestors that still exist tell whether the top was in a protected subtree.
   const ancestors = [];
   for (const path of top === "/" ? [] : ["/", ...lineageOf(parentOf(top))]) {
@@ -249,11 +248,12 @@ async function withAncestors(top, at, subtree, needed, present, changes, { place
   }
   const paths = new Set(["/", ...needed.flatMap(({ path }) => lineageOf(path))]);
   const earlier = [...ancestors, ...subtree.values()].filter(({ path }) => paths.has(path));
-  const czxidOf = (/** @type {string} */ path) => present.get(path)?.stat.czxid ?? places.get(path)?.czxid;
-  const existing = new Map([...places, ...present].map(([path, { acl }]) => [path, { acl, czxid: czxidOf(path) }]));
-  const isNewParent = nearest !== top && BigInt(czxidOf(nearest) ?? 0) > at;
-  const ofNewParent = isNewParent ? await changesAfter(nearest, at, { recursive: false }) : [];
-  const { znodes, heirs, ...lists } = await withoutLostAccess(top, earlier, existing, changes.concat(ofNewParent));
+  const existing = new Map([...places, ...present].map(([path, { acl, stat }]) => [path, { acl, stat }]));
+  const ofNewAncestors = [];
+  for (const [path, { stat }] of places) {
+    if (stat && BigInt(stat.czxid) > at) ofNewAncestors.push(...(await changesAfter(path, at, { recursive: false })));
+  }
+  const { znodes, heirs, ...lists } = await withoutLostAccess(top, earlier, existing, changes.concat(ofNewAncestors));
   const copies = await portable(znodes, { keepsInDoubt: true });
   for (const copy of copies.filter(({ path }) => heirs.has(path))) copy.acl = undefined;
   return { wanted: copies.filter(({ path }) => isWithin(path, top) || missing.includes(path)), ...lists };

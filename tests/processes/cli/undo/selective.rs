@@ -606,6 +606,9 @@ fn open_znode_inherits_digests_if_nobody_has_lost_access_to_it() {
         ("protect DIR TEAM --yes; deleteall DIR --yes", "undo TOP"),
         ("deleteall DIR --yes; create DIR v", "undo TOP"),
         ("delete KEY; create KEY v; access add TOP jwt:local/eve:r", "undo TOP"),
+        ("deleteall DIR --yes; create DIR v; access add DIR jwt:local/eve:r", "undo TOP"),
+        ("deleteall DIR --yes; put KEY v; access add DIR jwt:local/eve:r", "undo TOP"),
+        ("deleteall DIR --yes; put KEY v; access add DIR jwt:local/eve:r", "--chroot DIR undo /"),
     ];
     for (number, (later, undo)) in cases.into_iter().enumerate() {
         let named = |text: &str| {
@@ -620,7 +623,8 @@ fn open_znode_inherits_digests_if_nobody_has_lost_access_to_it() {
         }
         ann.ok(&named(&format!("{undo} --at {start} --yes")));
         assert_eq!(ann.ok(&named("get KEY")).trim_end(), "secret");
-        let inherited = admin.ok(&named("getAcl TOP")).replace("subtree:protected:\n", "");
+        let inherited = admin.ok(&named("getAcl DIR")).replace("subtree:protected:\n", "");
+        assert!(inherited.contains("digest:adm:"), "{later}");
         assert_eq!(admin.ok(&named("getAcl KEY")), inherited, "{later}");
     }
 }
@@ -630,6 +634,9 @@ fn new_parent_makes_no_newcomer_of_one_who_has_lost_a_public_value() {
     let Shop { ann, .. } = &Shop::start();
     let cases = [
         "protect DIR ANN --yes; deleteall DIR --yes; put KEY x",
+        "protect DIR ANN --yes; deleteall DIR --yes; put KEY x; setAcl DIR ANN,BOB; setAcl KEY ANN,BOB",
+        "protect TOP ANN,BOB --yes; access remove DIR jwt:local/bob; deleteall DIR --yes; put KEY x; \
+         access add DIR jwt:local/eve:r",
         "protect DIR ANN,BOB --yes; access remove DIR jwt:local/bob; deleteall DIR --yes; create DIR v ANN,BOB; \
          create KEY x ANN,BOB",
     ];

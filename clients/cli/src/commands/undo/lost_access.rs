@@ -135,14 +135,17 @@ impl LostAccess<'_> {
     }
 
     /// Whether the ACL `now` may take the place of a znode's `acl`. It may add only users who are new to the subtree:
-    /// they come from an ancestor that was never deleted, and no deleted znode below it has withheld access from them.
+    /// no deleted znode has withheld access from them, and they come from an ancestor that was never deleted, or from a
+    /// later grant inside of its protection.
     fn adds_only_newcomers(&self, znode: &TreeNode, acl: &Acl, now: &Acl, present: &Present) -> bool {
         let gains = Acl(beyond(now, acl).collect());
         if gains.0.is_empty() {
             return true;
         }
         let is_new = |path: &&str| present.stat(path).is_some_and(|now| now.czxid > znode.stat.czxid);
-        let new_paths = Vec::from_iter(lineage_of(&znode.path).filter(is_new));
+        let (new_paths, old_paths): (Vec<_>, Vec<_>) = lineage_of(&znode.path).partition(is_new);
+        let old_acls = old_paths.into_iter().filter_map(|path| present.acl(path));
+        let stayed_protected = old_acls.chain(self.above_chroot.iter().flatten()).any(Acl::is_for_subtree);
         let has_passed_on =
             |path: &str| self.last.at(path).next().is_some() && !self.last.at(path).any(|it| has_withheld(it, &gains));
         let has_inherited = |path: &str| {
@@ -152,9 +155,10 @@ impl LostAccess<'_> {
             };
             parents_acl.is_some_and(|parents_acl| !is_stricter(parents_acl, &gains))
         };
+        let has_later_grant = |path: &str| stayed_protected && present.stat(path).is_some_and(|now| now.aversion != 0);
         !acl.is_for_subtree()
             && has_passed_on(&znode.path)
-            && new_paths.into_iter().all(|path| has_passed_on(path) && has_inherited(path))
+            && new_paths.into_iter().all(|path| has_passed_on(path) && (has_inherited(path) || has_later_grant(path)))
     }
 
     /// Whether a znode that was created again is private, and has the users of the `last` ACL or newcomers. Masked
