@@ -406,6 +406,20 @@ test("a value goes back below a new parent that has got a further reader inside 
   assert.equal(await client.get("/team/dir/key"), "right");
 });
 
+test("a new ancestor that the caller may only administer prevents no undo", async (t) => {
+  const { server, ann } = await startShop(t);
+  const client = new Client(server.http, ann);
+  await client.put({ "/dir/key": "right" });
+  await client.multi(["/dir/key", "/dir"].map((path) => ({ op: "delete", path })));
+  await client.put({ "/dir/key": "wrong" });
+  await client.send("PUT", "acls/dir", { acl: [{ scheme: "jwt", id: "local/ann", perms: "a" }] });
+  const page = await openConsole(t, server.http, "#/tree/dir/key?tab=history");
+  await signIn(page, ann);
+  await undoAllButtons(transactionWith(page, "1 deleted")).click();
+  await confirm(page, 0, 1, 0);
+  assert.equal(await client.get("/dir/key"), "right");
+});
+
 test("a public value that was closed does not go back below a parent that was created again", async (t) => {
   const { server, ann } = await startShop(t);
   const client = new Client(server.http, ann);

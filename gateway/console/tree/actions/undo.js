@@ -251,7 +251,10 @@ async function withAncestors(top, at, subtree, needed, present, changes, { place
   const existing = new Map([...places, ...present].map(([path, { acl, stat }]) => [path, { acl, stat }]));
   const ofNewAncestors = [];
   for (const [path, { stat }] of places) {
-    if (stat && BigInt(stat.czxid) > at) ofNewAncestors.push(...(await changesAfter(path, at, { recursive: false })));
+    if (!stat || BigInt(stat.czxid) <= at) continue;
+    // ADMIN is enough to see the stat of an ancestor, but not its history.
+    const own = await changesAfter(path, at, { recursive: false }).catch(ignore("NO_AUTH"));
+    ofNewAncestors.push(...(own ?? []));
   }
   const { znodes, heirs, ...lists } = await withoutLostAccess(top, earlier, existing, changes.concat(ofNewAncestors));
   const copies = await portable(znodes, { keepsInDoubt: true });

@@ -656,6 +656,16 @@ fn new_parent_makes_no_newcomer_of_one_who_has_lost_a_public_value() {
 }
 
 #[test]
+fn new_ancestor_that_the_caller_may_only_administer_prevents_no_undo() {
+    let Shop { ann, .. } = &Shop::start();
+    ann.ok("put /dir/key right");
+    let start = ann.last_zxid();
+    ann.all_ok(&["deleteall /dir --yes", "put /dir/key wrong", "setAcl /dir jwt:local/ann:a"]);
+    ann.ok(&format!("undo /dir/key --at {start} --yes"));
+    assert_eq!(ann.ok("get /dir/key").trim_end(), "right");
+}
+
+#[test]
 fn value_goes_back_into_a_new_znode_unless_it_was_hidden_from_its_readers() {
     let Shop { server, files, ann, .. } = &Shop::start();
     let admin = &Terminal::with_token(server, files, "tom --tenant shop --scope znode:read,znode:write,tenant:admin");

@@ -104,7 +104,11 @@ impl Changes {
                 ControlFlow::<Infallible>::Continue(())
             };
             let wanted = disk_history::Changes { top: ancestor, recursive: false, ..wanted };
-            let ControlFlow::Continue(reach) = wanted.visit(client, add_page).await?;
+            let ControlFlow::Continue(reach) = match wanted.visit(client, add_page).await {
+                // ADMIN is enough to see the stat of an ancestor, but not its history.
+                Err(error) if error.reason() == Reason::NoAuth => continue,
+                visited => visited?,
+            };
             changes.is_complete &= reach.covers(since);
         }
         changes.has_all_txns = changes.is_complete;
