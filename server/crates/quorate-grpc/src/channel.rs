@@ -122,46 +122,65 @@ impl Channel {
         Ok(())
     }
 
-    fn start_all(&mut self, operations: Vec<v1::ChannelOperation>, published: &Published, outgoing: &mut Outgoing) {
+    fn start_all(&mut self, mut operations: Vec<v1::ChannelOperation>, published: &Published, outgoing: &mut Outgoing) {
         outgoing.reserve(operations.len());
-        for operation in operations {
+        for operation in &mut operations {
             self.start(operation, published, outgoing);
         }
     }
 
     /// Sends an operation to the replica, or queues the reason for its rejection.
-    fn start(&mut self, operation: v1::ChannelOperation, published: &Published, outgoing: &mut Outgoing) {
-        let v1::ChannelOperation { id, timeout_ms, operation } = operation;
+    fn start(&mut self, operation: &mut v1::ChannelOperation, published: &Published, outgoing: &mut Outgoing) {
+        let v1::ChannelOperation { id, timeout_ms, ref mut operation } = *operation;
         let deadline_ms =
             if timeout_ms == 0 { u64::MAX } else { self.clock.deadline_ms(Duration::from_millis(timeout_ms.into())) };
-        let parsed = match operation {
-            Some(other) if self.order == Order::None && !is_write(&other) => {
-                Err(Refusal::bad("operation", "an unordered Channel takes only writes"))
+        match operation {
+            Some(other) if self.order == Order::None && !is_write(other) => {
+                self.refuse_call(id, Refusal::bad("operation", "an unordered Channel takes only writes"));
             }
-            Some(Operation::Watch(create)) => return self.start_watch(create, deadline_ms, outgoing),
-            Some(Operation::CancelWatch(cancel)) => {
-                return self.watches.cancel(WatchId(cancel.watch_id), &self.call, outgoing);
-            }
-            // A gateway sends the calls of many clients on one Channel, so a panic must not end it.
-            other => contain(|| parse(other)).unwrap_or_else(|panicked| Err(Refusal::of_request(panicked.into()))),
-        };
-        let span = parsed.as_ref().ok().and_then(ParsedRequest::span);
-        match parsed.and_then(|parsed| self.call.build_request(parsed)) {
-            Ok(mut request) => {
-                request.deadline_ms = request.deadline_ms.min(deadline_ms);
-                let context = ReplyContext::of(&request.op);
-                let logged_op = LoggedOp::of(&request.op);
-                let idempotency = Idempotency::of(&request);
-                let received_ms = published.now_ms();
-                let tag = self.queue(PendingOperation::Sent { id, context, idempotency, logged_op, received_ms });
-                self.spans.extend(span.map(|span| (tag, span)));
-                outgoing.push((tag, request));
-            }
-            Err(refusal) => {
-                // With `Write`, an error with an ambiguous code says `maybe_applied: false`.
-                self.refuse(reply_item(id, Zxid::ZERO, Err(refusal.into()), &ReplyContext::Plain, Idempotency::Write))
+            Some(Operation::Watch(create)) => self.start_watch(std::mem::take(create), deadline_ms, outgoing),
+            Some(Operation::CancelWatch(cancel)) => self.watches.cancel(WatchId(cancel.watch_id), &self.call, outgoing),
+            other => {
+                // A gateway sends the calls of many clients on one Channel, so a panic must not end it. The closure
+                // borrows the operation and returns nothing, because `contain` would copy either several times.
+                let contained = contain(|| {
+                    if let Err(refusal) = self.start_call(id, other.take(), deadline_ms, published, outgoing) {
+                        self.refuse_call(id, refusal);
+                    }
+                });
+                if let Err(panicked) = contained {
+                    self.refuse_call(id, Refusal::of_request(panicked.into()));
+                }
             }
         }
+    }
+
+    fn refuse_call(&mut self, id: u64, refusal: Refusal) {
+        // With `Write`, an error with an ambiguous code says `maybe_applied: false`.
+        self.refuse(reply_item(id, Zxid::ZERO, Err(refusal.into()), &ReplyContext::Plain, Idempotency::Write));
+    }
+
+    /// Changes the Channel only after all that could fail or panic.
+    fn start_call(
+        &mut self,
+        id: u64,
+        operation: Option<Operation>,
+        deadline_ms: u64,
+        published: &Published,
+        outgoing: &mut Outgoing,
+    ) -> Result<(), Refusal> {
+        let parsed = parse(operation)?;
+        let span = parsed.span();
+        let mut request = self.call.build_request(parsed)?;
+        request.deadline_ms = request.deadline_ms.min(deadline_ms);
+        let context = ReplyContext::of(&request.op);
+        let logged_op = LoggedOp::of(&request.op);
+        let idempotency = Idempotency::of(&request);
+        let received_ms = published.now_ms();
+        let tag = self.queue(PendingOperation::Sent { id, context, idempotency, logged_op, received_ms });
+        self.spans.extend(span.map(|span| (tag, span)));
+        outgoing.push((tag, request));
+        Ok(())
     }
 
     fn start_watch(&mut self, create: v1::WatchCreate, deadline_ms: u64, outgoing: &mut Outgoing) {
@@ -229,7 +248,10 @@ impl Channel {
                 if let Some(span) = take(&mut self.spans, tag) {
                     span.end("channel", logged_op.op(), zxid, &response, &self.stage_times);
                 }
-                self.items.push(reply_item(id, zxid, response, &context, idempotency));
+                let mut push = |response| self.items.push(reply_item(id, zxid, response, &context, idempotency));
+                if let Err(panicked) = contain(|| push(response)) {
+                    push(Err(panicked.into()));
+                }
                 self.flush_refused();
                 ControlFlow::Continue(())
             }
@@ -410,8 +432,7 @@ fn reply_item(
     context: &ReplyContext,
     idempotency: Idempotency,
 ) -> v1::ChannelItem {
-    let result = contain(|| convert::channel_result(response, context, idempotency))
-        .unwrap_or_else(|panicked| convert::channel_result(Err(panicked.into()), context, idempotency));
+    let result = convert::channel_result(response, context, idempotency);
     item(v1::channel_item::Item::Reply(v1::ChannelReply { id, zxid: zxid.0, result: Some(result) }))
 }
 
