@@ -9,6 +9,7 @@ import io.github.quorate.client.internal.proto.WatchProto.WatchKind;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -21,6 +22,12 @@ final class CacheWatch implements WatchListener, AutoCloseable {
   private final CompletableFuture<Void> ready = new CompletableFuture<>();
   private volatile @Nullable WatchStream stream;
   private volatile boolean isClosed;
+
+  /** The number of znodes since the last reset, until the first state is complete. */
+  private final AtomicInteger arrived = new AtomicInteger();
+
+  /** A state that breaks off at the same point again and again makes no progress. */
+  private final AtomicInteger arrivedMax = new AtomicInteger();
 
   private CacheWatch(
       Transport transport, String path, WatchKind kind, Consumer<List<Event>> events) {
@@ -39,6 +46,7 @@ final class CacheWatch implements WatchListener, AutoCloseable {
   /**
    * Starts the watch. Returns when the present state has arrived.
    *
+   * @param timeout begins anew if more of the state has arrived within it
    * @param failFast whether the start fails as soon as no address accepts a connection
    * @param events receives the events, in lists of whole transactions
    */
@@ -59,12 +67,31 @@ final class CacheWatch implements WatchListener, AutoCloseable {
                   .ifPresent(watch.ready::completeExceptionally));
     }
     try {
-      Blocking.await(watch.ready, timeout, watch.open()::lastFailure);
+      watch.awaitState(timeout, watch.open());
       return watch;
     } catch (QuorateException e) {
       watch.close();
       throw e;
     }
+  }
+
+  private void awaitState(Duration timeout, WatchStream opened) {
+    while (true) {
+      int before = arrivedMax.get();
+      try {
+        Blocking.await(ready, timeout, opened::lastFailure);
+        return;
+      } catch (QuorateException e) {
+        if (ready.isCompletedExceptionally() || arrivedMax.get() == before) {
+          throw e;
+        }
+      }
+    }
+  }
+
+  private void count(Event event) {
+    int count = arrived.updateAndGet(it -> event.type() == Event.Type.RESET ? 0 : it + 1);
+    arrivedMax.accumulateAndGet(count, Math::max);
   }
 
   /** Loads the present state, because a caller that was refused may have other rights now. */
@@ -92,6 +119,9 @@ final class CacheWatch implements WatchListener, AutoCloseable {
 
   @Override
   public boolean onEvents(List<Event> next) {
+    if (!ready.isDone()) {
+      next.forEach(this::count);
+    }
     events.accept(next);
     if (next.stream().anyMatch(event -> event.type() == Event.Type.SYNCED)) {
       upkeep.confirm();
