@@ -21,8 +21,11 @@ const TICK: Duration = Duration::from_millis(50);
 
 const CLIENT_PAUSE: Duration = Duration::from_millis(2_500);
 
-/// The clients reconnect in waves, about 5 s apart. If the phase ended within one, the load would depend on chance.
-const SLOW_PHASE: Duration = Duration::from_millis(17_500);
+/// The clients of a slow ensemble reconnect in waves, about 5 s apart, and one wave is a quarter of the load. A single
+/// reading would depend on chance, so the load is the mean of the readings during two waves.
+const FIRST_READING: Duration = Duration::from_millis(12_500);
+const READING_INTERVAL: Duration = Duration::from_millis(500);
+const READINGS: u32 = 20;
 
 /// After a fault: the least time for which a run goes on, and the time by which everything has to work again.
 const AFTERMATH: Duration = SESSION_TIMEOUT.saturating_mul(2);
@@ -176,11 +179,16 @@ impl Run {
     async fn measure_load(&mut self) -> Load {
         let connections = |run: &Run| run.crowd.as_ref().map_or(0, |crowd| crowd.connection.link.connections());
         let before = Load { connections: connections(self), requests: self.servers.requests() };
-        self.go_on_for(SLOW_PHASE).await;
-        let connections = connections(self) - before.connections;
-        let requests = self.servers.requests() - before.requests;
+        let began = Instant::now();
+        let mut sum = Load::default();
+        for reading in 0..READINGS {
+            let due = FIRST_READING + reading * READING_INTERVAL;
+            self.go_on_for(due.saturating_sub(began.elapsed())).await;
+            sum.connections += connections(self) - before.connections;
+            sum.requests += self.servers.requests() - before.requests;
+        }
         self.servers.speed_up();
-        Load { connections, requests }
+        Load { connections: sum.connections / READINGS as usize, requests: sum.requests / u64::from(READINGS) }
     }
 
     async fn await_recovery(&mut self) {
