@@ -159,7 +159,7 @@ async fn way_back_to_a_release_leaves_no_foreign_disk() {
         let setup = format!("cd {}; export QUORATE_SERVER={}", home.display(), server.address("grpc"));
         run(&format!("{setup}{}", commands.replace(" restore ", " restore --yes ")), &server.data_dir());
     };
-    follow("If you still want to go back", &servers[0]);
+    follow("If you still want to roll back", &servers[0]);
     for server in &mut servers {
         server.stop();
         follow("Stop all servers", server);
