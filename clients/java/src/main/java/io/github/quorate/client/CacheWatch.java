@@ -29,6 +29,8 @@ final class CacheWatch implements WatchListener, AutoCloseable {
   /** A state that breaks off at the same point again and again makes no progress. */
   private final AtomicInteger arrivedMax = new AtomicInteger();
 
+  private volatile long progressedAtNanos = System.nanoTime();
+
   private CacheWatch(
       Transport transport, String path, WatchKind kind, Consumer<List<Event>> events) {
     this.transport = transport;
@@ -46,7 +48,7 @@ final class CacheWatch implements WatchListener, AutoCloseable {
   /**
    * Starts the watch. Returns when the present state has arrived.
    *
-   * @param timeout begins anew if more of the state has arrived within it
+   * @param timeout begins anew whenever more of the state has arrived
    * @param failFast whether the start fails as soon as no address accepts a connection
    * @param events receives the events, in lists of whole transactions
    */
@@ -76,13 +78,14 @@ final class CacheWatch implements WatchListener, AutoCloseable {
   }
 
   private void awaitState(Duration timeout, WatchStream opened) {
+    Duration left = timeout;
     while (true) {
-      int before = arrivedMax.get();
       try {
-        Blocking.await(ready, timeout, opened::lastFailure);
+        Blocking.await(ready, left, opened::lastFailure);
         return;
       } catch (QuorateException e) {
-        if (ready.isCompletedExceptionally() || arrivedMax.get() == before) {
+        left = timeout.minusNanos(System.nanoTime() - progressedAtNanos);
+        if (ready.isCompletedExceptionally() || left.isNegative()) {
           throw e;
         }
       }
@@ -91,7 +94,9 @@ final class CacheWatch implements WatchListener, AutoCloseable {
 
   private void count(Event event) {
     int count = arrived.updateAndGet(it -> event.type() == Event.Type.RESET ? 0 : it + 1);
-    arrivedMax.accumulateAndGet(count, Math::max);
+    if (count > arrivedMax.getAndAccumulate(count, Math::max)) {
+      progressedAtNanos = System.nanoTime();
+    }
   }
 
   /** Loads the present state, because a caller that was refused may have other rights now. */
