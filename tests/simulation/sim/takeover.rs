@@ -38,6 +38,10 @@ const SEEDS: u64 = 150;
 /// Duration of the faults.
 const CHAOS_US: u64 = 12_000_000;
 
+/// Time from which clients no longer write faster during a switch. With the smallest limits of the swarm, a server
+/// that reads the leader's log from its disk is slower than such clients, and would never learn of the switch.
+const CALM_FROM_US: u64 = CHAOS_US + 5_000_000;
+
 /// Maximum time between two actions of the clients and the runtimes.
 const STEP_US_MAX: u64 = 6_000;
 
@@ -179,7 +183,7 @@ impl Scenario {
         }
         let id = self.random_server();
         // Around a switch, each moment counts.
-        let interval = if self.phase.0 == Phase::Closing { 1 } else { 15 };
+        let interval = if self.phase.0 == Phase::Closing && self.world.now_us < CALM_FROM_US { 1 } else { 15 };
         if !self.world.is_running(id) || self.rng.below(interval) > 0 {
             return;
         }
