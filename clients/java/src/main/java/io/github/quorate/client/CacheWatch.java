@@ -15,6 +15,9 @@ import org.jspecify.annotations.Nullable;
 
 /** The watch that feeds an in-memory copy: with the present state, and then with all changes. */
 final class CacheWatch implements WatchListener, AutoCloseable {
+  /** A first state that breaks off more often than this no longer counts as progress. */
+  private static final int RESETS_MAX = 3;
+
   private final Transport transport;
   private final WatchCreate request;
   private final Consumer<List<Event>> events;
@@ -23,12 +26,8 @@ final class CacheWatch implements WatchListener, AutoCloseable {
   private volatile @Nullable WatchStream stream;
   private volatile boolean isClosed;
 
-  /** The number of znodes since the last reset, until the first state is complete. */
-  private final AtomicInteger arrived = new AtomicInteger();
-
-  /** A state that breaks off at the same point again and again makes no progress. */
-  private final AtomicInteger arrivedMax = new AtomicInteger();
-
+  // These describe the first state.
+  private final AtomicInteger resets = new AtomicInteger();
   private volatile long progressedAtNanos = System.nanoTime();
 
   private CacheWatch(
@@ -84,17 +83,19 @@ final class CacheWatch implements WatchListener, AutoCloseable {
         Blocking.await(ready, left, opened::lastFailure);
         return;
       } catch (QuorateException e) {
-        left = timeout.minusNanos(System.nanoTime() - progressedAtNanos);
-        if (ready.isCompletedExceptionally() || left.isNegative()) {
+        var waited = Duration.ofNanos(System.nanoTime() - progressedAtNanos);
+        if (ready.isCompletedExceptionally() || waited.compareTo(timeout) >= 0) {
           throw e;
         }
+        left = timeout.minus(waited);
       }
     }
   }
 
-  private void count(Event event) {
-    int count = arrived.updateAndGet(it -> event.type() == Event.Type.RESET ? 0 : it + 1);
-    if (count > arrivedMax.getAndAccumulate(count, Math::max)) {
+  private void recordProgress(Event event) {
+    if (event.type() == Event.Type.RESET) {
+      resets.incrementAndGet();
+    } else if (resets.get() <= RESETS_MAX) {
       progressedAtNanos = System.nanoTime();
     }
   }
@@ -125,7 +126,7 @@ final class CacheWatch implements WatchListener, AutoCloseable {
   @Override
   public boolean onEvents(List<Event> next) {
     if (!ready.isDone()) {
-      next.forEach(this::count);
+      next.forEach(this::recordProgress);
     }
     events.accept(next);
     if (next.stream().anyMatch(event -> event.type() == Event.Type.SYNCED)) {

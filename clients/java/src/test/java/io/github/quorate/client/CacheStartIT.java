@@ -18,6 +18,7 @@ import io.grpc.stub.StreamObserver;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.parallel.Execution;
@@ -29,14 +30,14 @@ class CacheStartIT {
   private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(6);
   private static final Duration PAUSE = Duration.ofMillis(100);
 
-  /** Sends children with pauses. Then it completes the state, or breaks the stream. */
+  /** Sends children with pauses. Then it breaks the first streams, and completes later ones. */
   private static final class SlowStates extends WatchServiceImplBase {
     private final int children;
-    private final boolean completes;
+    private final AtomicInteger breaksLeft;
 
-    SlowStates(int children, boolean completes) {
+    SlowStates(int children, int breaks) {
       this.children = children;
-      this.completes = completes;
+      this.breaksLeft = new AtomicInteger(breaks);
     }
 
     @Override
@@ -62,7 +63,7 @@ class CacheStartIT {
         send(reply, WatchItem.newBuilder().setEvents(events));
         LockSupport.parkNanos(PAUSE.toNanos());
       }
-      if (completes) {
+      if (breaksLeft.getAndDecrement() <= 0) {
         send(reply, WatchItem.newBuilder().setSynced(WatchSynced.newBuilder().setZxid(5)));
       } else {
         reply.onError(Status.UNAVAILABLE.asRuntimeException());
@@ -81,7 +82,16 @@ class CacheStartIT {
 
   @Test
   void stateMayTakeLongerThanACallWhileItKeepsArriving() throws IOException {
-    try (var server = new FakeServer(List.of(), new SlowStates(70, /* completes= */ true));
+    try (var server = new FakeServer(List.of(), new SlowStates(70, /* breaks= */ 0));
+        var client = connect(server);
+        var cache = client.cacheChildren("/a")) {
+      assertEquals(70, cache.all().size());
+    }
+  }
+
+  @Test
+  void longStateMayBeginAgainAfterAFailover() throws IOException {
+    try (var server = new FakeServer(List.of(), new SlowStates(70, /* breaks= */ 1));
         var client = connect(server);
         var cache = client.cacheChildren("/a")) {
       assertEquals(70, cache.all().size());
@@ -90,7 +100,7 @@ class CacheStartIT {
 
   @Test
   void startFailsIfTheStateAlwaysBreaksOff() throws IOException {
-    try (var server = new FakeServer(List.of(), new SlowStates(3, /* completes= */ false));
+    try (var server = new FakeServer(List.of(), new SlowStates(3, Integer.MAX_VALUE));
         var client = connect(server)) {
       assertThrows(QuorateException.class, () -> client.cacheChildren("/a"));
     }
