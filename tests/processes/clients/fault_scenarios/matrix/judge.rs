@@ -47,14 +47,19 @@ impl Judge {
         rate.map_or(Duration::ZERO, |rate| Duration::from_secs_f64(bytes as f64 / rate as f64))
     }
 
+    /// The time that the link needs for all that the application loads.
+    pub(super) fn load_time(&self) -> Duration {
+        self.transmission_time(if self.application.loader.is_some() { STATE_BYTES } else { 0 })
+    }
+
     /// Lets the application go on, and checks what has to hold at all times.
     pub(super) fn poll(&mut self, servers: &Servers) {
         let Some(running_since) = self.running_since else { return };
         self.application.poll();
         let Application { lock, cache, waiters, callers, .. } = &self.application;
         let mut age_max = if strict::is_on() { TOLD_OF_SILENCE } else { 2 * TOLD_OF_SILENCE };
-        if self.application.has_one_stream() && self.application.loader.is_some() {
-            age_max += self.transmission_time(STATE_BYTES);
+        if self.application.has_one_stream() {
+            age_max += self.load_time();
         }
         let age = servers.age_of(&cache.shows).min(running_since.elapsed());
         if cache.is_current && age > age_max {
