@@ -6,7 +6,7 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use http::{Method, StatusCode};
 use quorate_proto::rpc::framing;
-use quorate_proto::v1::{self, znode_service_client::ZnodeServiceClient};
+use quorate_proto::v1;
 use quorate_tests::harness::{Ensemble, Server, ServerOptions, http2, strict, wait};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
@@ -18,13 +18,17 @@ const MEMORY_WAIT_MAX: Duration = Duration::from_secs(15);
 async fn strict_large_writes_that_wait_for_memory_leave_their_connection_usable() {
     let arguments = ["--process-memory-limit", "2GiB"].map(str::to_owned).to_vec();
     let server = Server::start_with(ServerOptions { arguments, ..ServerOptions::default() });
-    let client = ZnodeServiceClient::new(server.grpc().await);
+    let (requests, _) = http2::connect(server.address("grpc"), &h2::client::Builder::new()).await;
     // The znode is missing, so that the test does not wait for the disk.
     let data = Some(Bytes::from(vec![0; 1_000_000]));
-    let set = v1::SetDataRequest { path: "/missing".to_owned(), data, ..Default::default() };
+    // All writes share one message. On a busy machine, a client that encodes 900 MB really stalls.
+    let set = framing::encode(&v1::SetDataRequest { path: "/missing".to_owned(), data, ..Default::default() });
     let began = Instant::now();
     let writes = (0..900).map(async |_| {
-        let status = client.clone().set_data(set.clone()).await.unwrap_err();
+        let head = http2::grpc_head("ZnodeService/SetData").body(()).unwrap();
+        let (response, mut body) = requests.clone().send_request(head, false).unwrap();
+        body.send_data(set.clone(), true).unwrap();
+        let status = framing::status_in(response.await.unwrap().headers()).expect("an error");
         let is_read = status.code() == tonic::Code::NotFound;
         // A busy machine cannot read all writes in the time for which they may wait.
         let is_overdue = status.code() == tonic::Code::ResourceExhausted && began.elapsed() >= MEMORY_WAIT_MAX;
