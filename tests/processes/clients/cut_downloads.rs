@@ -5,6 +5,8 @@
 mod proxy;
 mod readers;
 
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -13,6 +15,7 @@ use quorate_client::{Client, CreateMode, Session};
 use quorate_simulation::report;
 use quorate_tests::conformance::ClientProgram;
 use quorate_tests::harness::{Gateway, Server, WAIT_MAX, wait};
+use regex::Regex;
 
 use self::Transfer::*;
 use self::proxy::{Cut, CuttingProxy, Ending};
@@ -88,7 +91,12 @@ impl Transfer {
         match self {
             Value | Leader => (!output.contains(LAST_WORDS)).then(|| LAST_WORDS.to_owned()),
             KeepAlive => None,
-            _ => (0..CHILDREN).map(child_name).find(|name| !output.contains(name)),
+            _ => {
+                // One search for each name would take most of the tests' time.
+                static CHILD: LazyLock<Regex> = LazyLock::new(|| Regex::new("child-[0-9]{3}").unwrap());
+                let found: BTreeSet<&str> = CHILD.find_iter(output).map(|name| name.as_str()).collect();
+                (0..CHILDREN).map(child_name).find(|name| !found.contains(name.as_str()))
+            }
         }
     }
 }
