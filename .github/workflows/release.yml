@@ -45,8 +45,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [seeds, model, fuzzers, mutations, process-mutations, integrations, library-packages, strict, updates,
-               takeovers, loads, networks, fault-scenarios, arm64, packages]
+        part: [site, seeds, model, fuzzers, mutations, process-mutations, integrations, library-packages, procedures,
+               strict, updates, takeovers, loads, networks, fault-scenarios, matrix, arm64, packages]
     env:
       PART: ${{ matrix.part }}
       CARGO_TARGET_DIR: target

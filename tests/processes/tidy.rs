@@ -266,6 +266,18 @@ fn index_lists_every_page_of_the_manual() {
 }
 
 #[test]
+fn release_workflow_runs_every_long_part() {
+    let read = |path: &str| fs::read_to_string(root().join(path)).unwrap();
+    let script = read("tests/run");
+    let definition = Regex::new(r"(?m)^long_([a-z0-9-]+)\(\)").unwrap();
+    let defined: BTreeSet<&str> = definition.captures_iter(&script).map(|it| it.get(1).unwrap().as_str()).collect();
+    let workflow = read(".github/workflows/release.yml");
+    let list = Regex::new(r"part: \[([^\]]+)").unwrap().captures(&workflow).unwrap();
+    let listed: BTreeSet<&str> = list[1].split(',').map(str::trim).collect();
+    assert_eq!(listed, defined);
+}
+
+#[test]
 fn api_has_one_error_reason_for_each_error_code() {
     assert_eq!(quorate_proto::v1::ErrorReason::Unspecified as usize, 0);
     for code in quorate_types::Code::ALL {
