@@ -195,12 +195,17 @@ impl Run {
         let fault_time = Instant::now();
         self.go_on_for(AFTERMATH).await;
         let is_recovering = |judge: &Judge, servers: &Servers| !judge.unfinished(servers, fault_time).is_empty();
+        self.go_on_while(RECOVERY_MAX - AFTERMATH, is_recovering).await;
         // A proxy can deliver most of a failed server's state before the silence begins. Then all is loaded again.
-        let reload = self.judges.iter().map(Judge::load_time).max().unwrap_or_default();
-        self.go_on_while(RECOVERY_MAX + reload - AFTERMATH, is_recovering).await;
-        for judge in &mut self.judges {
-            let unfinished = judge.unfinished(&self.servers, fault_time);
-            judge.violations.extend(unfinished);
+        let mut by_deadline: Vec<usize> = (0..self.judges.len()).collect();
+        by_deadline.sort_by_key(|index| self.judges[*index].load_time());
+        for index in by_deadline {
+            let deadline = fault_time + RECOVERY_MAX + self.judges[index].load_time();
+            while Instant::now() < deadline && is_recovering(&self.judges[index], &self.servers) {
+                self.tick().await;
+            }
+            let unfinished = self.judges[index].unfinished(&self.servers, fault_time);
+            self.judges[index].violations.extend(unfinished);
         }
     }
 
