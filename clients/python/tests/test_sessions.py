@@ -10,8 +10,21 @@ import pytest
 from fake_server import SESSION_HANDLERS, abort, hang, open_session, reply
 from waits import WAIT_MAX, eventually, strictly_within
 
-from quorate_client import Client, NoAuth, QuorateError, aio, credentials, keep_alives, messages, retry, session_state
+from quorate_client import (
+    Client,
+    NoAuth,
+    QuorateError,
+    aio,
+    credentials,
+    keep_alives,
+    messages,
+    retry,
+    session_state,
+    silence,
+)
 from quorate_client import session as session_module
+from quorate_client.session_state import SessionState
+from quorate_client.stream import Stream
 
 
 @pytest.mark.parametrize(
@@ -246,5 +259,34 @@ def test_strict_suspension_of_the_machine_is_noticed(start_fake, advance):
         states = session.states()
         assert next(states) == "CONNECTED"
         threading.Timer(0.1, advance, [session.timeout]).start()
-        with strictly_within(0.1 + keep_alives.RESUME_DELAY_MAX):
+        with strictly_within(0.1 + silence.RESUME_DELAY_MAX):
             assert next(states) in ("LOST", "RECONNECTED")
+
+
+@pytest.mark.parametrize("is_asyncio", [False, True])
+def test_idle_session_sleeps_until_its_next_keep_alive(start_fake, monkeypatch, advance, is_asyncio):
+    address = start_fake(SESSION_HANDLERS).address
+    waits, checks = [], []
+    receive, check_clock = Stream.receive, SessionState.check_clock
+    monkeypatch.setattr(Stream, "receive", lambda *arguments: waits.append(None) or receive(*arguments))
+    monkeypatch.setattr(SessionState, "check_clock", lambda state: checks.append(None) or check_clock(state))
+
+    def stay_idle(session):
+        eventually(lambda: len(waits) >= 2)  # for the first reply, and after it
+        advance(session.timeout / 4)
+        earlier_checks = len(checks)
+        eventually(lambda: len(checks) >= earlier_checks + 3)
+        assert len(waits) == 2
+        # No timer knows of this leap, as after a suspension of the machine.
+        advance(session.timeout / 4)
+        eventually(lambda: session.remaining > session.timeout * 3 / 4)
+
+    async def run():
+        async with aio.Client(address) as client, client.session(timeout=3000) as session:
+            await asyncio.to_thread(stay_idle, session)
+
+    if is_asyncio:
+        asyncio.run(run())
+    else:
+        with Client(address) as client, client.session(timeout=3000) as session:
+            stay_idle(session)

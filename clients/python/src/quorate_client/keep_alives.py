@@ -12,10 +12,8 @@ from quorate_client.calls import Context
 from quorate_client.errors import QuorateError, Reason
 from quorate_client.messages import KEEP_ALIVE, ROLE_LOOKING, TOUCH, Message, enum_name
 from quorate_client.session_state import now
+from quorate_client.signals import Signal
 from quorate_client.stream import Stream
-
-RESUME_DELAY_MAX = 0.5
-"""Maximum time in seconds after which a session notices that the machine was suspended: timers stop meanwhile."""
 
 FINAL_STATES: dict[str, tuple[Reason, str]] = {
     "expired": ("SESSION_EXPIRED", "the session has expired: open another one"),
@@ -40,27 +38,40 @@ class KeepAlives:
         self._interval = interval
         self._on_queued = on_queued
         self._next_at = -math.inf  # by the clock of sessions
-        self._halfway_at = math.inf  # to `_next_at`, unless that has passed
+        self._halfway_at = math.inf  # to `_next_at`, if a reply is due and that time has not passed
         self._unanswered: deque[float] = deque()  # when each was sent, by the clock of sessions
         self._awaited_since = 0.0  # of the next reply
+        self._overdue = Signal()
+
+    def wake_if_overdue(self) -> None:
+        """Has to be called at short intervals, in any thread: timers stop while the machine is suspended."""
+        if now() >= self._due_at:
+            self._overdue.notify()
+
+    @property
+    def _due_at(self) -> float:
+        return min(self._halfway_at, self._next_at)
 
     async def next_reply(self) -> float:
         """Sends keep-alives until one has its reply. Returns the time at which that keep-alive was sent."""
         while True:
+            overdue = self._overdue.next()
             if now() >= self._next_at:
                 self._check_queue()
                 self._send()
             elif now() >= self._halfway_at:
                 self._halfway_at = math.inf
                 self._check_queue()
-            timeout = min(min(self._halfway_at, self._next_at) - now(), self._time_to_stall(), RESUME_DELAY_MAX)
+            timeout = min(self._due_at - now(), self._time_to_stall())
             # The stream reports the end of the session even without a request.
-            reply = await self._stream.receive(timeout)
+            reply = await self._stream.receive(timeout, overdue)
             if reply is not None:
                 _ensure_alive(reply)
                 if self._unanswered:
                     self._awaited_since = time.monotonic()
                     sent_at = self._unanswered.popleft()
+                    if not self._unanswered:
+                        self._halfway_at = math.inf
                     age = now() - sent_at
                     self._stream.servers.record_answered_keep_alive(time.monotonic() - age, self._interval)
                     return sent_at

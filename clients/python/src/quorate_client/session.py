@@ -14,7 +14,7 @@ from quorate_client import messages, retry
 from quorate_client.calls import CLOSE_TIMEOUT, Calls, Context
 from quorate_client.errors import QuorateError, SessionExpired
 from quorate_client.future import Future
-from quorate_client.keep_alives import RESUME_DELAY_MAX, KeepAlives, touch
+from quorate_client.keep_alives import KeepAlives, touch
 from quorate_client.messages import Message
 from quorate_client.recipes.election import work_until_lost
 from quorate_client.recipes.lock import Contender, Lock, acquire
@@ -24,6 +24,7 @@ from quorate_client.resource import Opening
 from quorate_client.retry import Attempts
 from quorate_client.session_state import SessionState, State, now
 from quorate_client.signals import Signal
+from quorate_client.silence import RESUME_DELAY_MAX
 from quorate_client.stream import GoneAwayError, Stream
 from quorate_client.znodes import Znodes
 
@@ -86,6 +87,7 @@ class Session(Znodes):
         self._lock = threading.RLock()  # a signal handler can close the session while its thread does
         self._closing: Future[None] | None = None
         self._roll_call = RollCall(self)
+        self._keep_alives: KeepAlives | None = None
         self._keeper = self.runtime.spawn(self._stay_alive())
         calls.context.sessions.add(self)
 
@@ -207,7 +209,7 @@ class Session(Znodes):
         """Sends keep-alives until the session has ended, on one stream after another."""
         context, interval, failures = self._calls.context, self.timeout / 3, 0
         backoff = retry.RETRY
-        stop_clock_checks = self.runtime.start_timer(self._state.check_clock, context.connections.reactor)
+        stop_clock_checks = self.runtime.start_timer(self._check_clock, context.connections.reactor)
         try:
             while self._state.end is None:
                 try:
@@ -215,10 +217,10 @@ class Session(Znodes):
                     failures += 1
                     stream = await Stream.open(context, messages.KEEP_ALIVE, wait + interval, wait=wait)
                     stream.on_failure = self._state.on_failure
-                    keep_alives = KeepAlives(stream, self._credential, interval, self._on_queued)
+                    self._keep_alives = KeepAlives(stream, self._credential, interval, self._on_queued)
                     try:
                         while self._state.end is None:
-                            sent_at = await keep_alives.next_reply()
+                            sent_at = await self._keep_alives.next_reply()
                             failures = 0
                             self._on_reply(sent_at)
                     finally:
@@ -237,6 +239,12 @@ class Session(Znodes):
             stop_clock_checks()
             self._roll_call.stop()
             self._end(QuorateError("CLOSED", "the session is not kept alive any more: open another one"))
+
+    def _check_clock(self) -> float:
+        """Returns the time until the next check."""
+        if self._keep_alives is not None:
+            self._keep_alives.wake_if_overdue()
+        return self._state.check_clock()
 
     def _on_queued(self) -> None:
         self.runtime.spawn(self._bypass_queue())

@@ -11,8 +11,8 @@ from quorate_client.errors import QuorateError, Reason
 CHECKS_PER_TIMEOUT = 10
 """Minimum number of checks of the clock in each timeout. Up to one interval can be missing in a measured pause."""
 
-CHECK_INTERVAL_MAX = 0.5
-"""Maximum time in seconds between two checks. Timers stop while the machine is suspended, and so delay the warning."""
+RESUME_DELAY_MAX = 0.5
+"""Maximum time in seconds after which a session notices that the machine was suspended: timers stop meanwhile."""
 
 NO_REFUSALS: frozenset[Reason] = frozenset(
     {"TIMEOUT", "CONNECTION_LOST", "UNREACHABLE", "CLOSED", "SESSION_EXPIRED", "SESSION_MOVED"}
@@ -25,7 +25,7 @@ class Silence:
 
     def __init__(self, timeout: float, confirmed_at: float, now: float, paused: float = 0) -> None:
         self.confirmed_at = confirmed_at
-        self.check_interval = min(timeout / CHECKS_PER_TIMEOUT, CHECK_INTERVAL_MAX)
+        self.check_interval = min(timeout / CHECKS_PER_TIMEOUT, RESUME_DELAY_MAX)
         self._timeout = timeout
         # One value, so that a thread that reads it during a check does not count a pause twice.
         self._last_check = (now, paused)

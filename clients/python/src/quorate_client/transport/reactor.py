@@ -17,7 +17,7 @@ from typing import Any, Protocol, TypeAlias
 Action: TypeAlias = Callable[[], None]
 
 COARSE_STEP = 0.125
-"""Coarse timers are due at multiples of this time in seconds."""
+"""Coarse timers are due at multiples of this time in seconds, counted from the creation of their reactor."""
 
 log = logging.getLogger("quorate_client")
 
@@ -37,6 +37,7 @@ class Reactor:
         self._deferred: dict[Action, None] = {}
         self._timers: dict[Action, float] = {}
         self._first_due = math.inf  # no timer is due earlier, so most turns need not look at them
+        self._created_at = time.monotonic()  # reactors that wake at the same time contend for the interpreter's lock
         self._selector = create_selector()
         self._bell: Bell | None = None
         self._is_sleeping = False
@@ -76,7 +77,7 @@ class Reactor:
     def set_coarse_timer(self, action: Action, delay: float) -> None:
         """Like `set_timer`, but the action may run up to 125 ms earlier. Thousands of these share a few wake-ups."""
         if delay >= 2 * COARSE_STEP:
-            delay -= (time.monotonic() + delay) % COARSE_STEP
+            delay -= (time.monotonic() + delay - self._created_at) % COARSE_STEP
         self.set_timer(action, delay)
 
     def cancel_timer(self, action: Action) -> None:
