@@ -371,7 +371,7 @@ async fn keep_alive(
                 let mut at = requested_at;
                 loop {
                     at += interval;
-                    clock::sleep_with_checks(at, interval / 4).await;
+                    silence.sleep_with_checks(at, interval / 4).await;
                     let options = CallOptions { timeout: Some(interval), ..CallOptions::default() };
                     if let Err(error) = client.execute(keep_alive(), false, options).await {
                         silence.on_failure(&error);
@@ -411,7 +411,7 @@ async fn keep_alive(
             }
             // If the request took the whole interval, the next one follows at once. After a suspension of the machine,
             // the next one follows soon, because the session may be about to expire.
-            clock::sleep_with_checks(next_at, interval / 4).await;
+            silence.sleep_with_checks(next_at, interval / 4).await;
         }
     };
     let close_request = tokio::select! {
@@ -419,7 +419,6 @@ async fn keep_alive(
         // An error means that the `Session` was dropped. Close the session in this case, too.
         request = &mut end => request.ok(),
         () = handle.log_losses() => return,
-        never = silence.measure_pauses() => match never {},
     };
     let closing = client.send_close(&raw.credential);
     let outcome = match tokio::time::timeout(CLOSE_TIMEOUT, closing).await {

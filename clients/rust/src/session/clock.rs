@@ -29,17 +29,12 @@ thread_local! {
 
 /// Waits until [`now`] reaches `until`.
 pub(crate) async fn sleep_until(until: Instant) {
-    sleep_with_checks(until, RESUME_DELAY_MAX).await;
-}
-
-/// Waits until [`now`] reaches `until`. The check of the clock at each `interval` notices that the machine has resumed.
-pub(crate) async fn sleep_with_checks(until: Instant, interval: Duration) {
     loop {
         let remaining = until.saturating_duration_since(now());
         if remaining.is_zero() {
             return;
         }
-        sleep(remaining.min(interval)).await;
+        sleep(remaining.min(RESUME_DELAY_MAX)).await;
     }
 }
 

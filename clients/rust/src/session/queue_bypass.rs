@@ -36,7 +36,7 @@ impl QueueBypass {
     pub(super) async fn run(&self, interval: Duration, touches: &mut JoinSet<()>) -> Infallible {
         let period = interval.min(self.timeout / 6);
         loop {
-            clock::sleep_with_checks(clock::now() + period, interval / 4).await;
+            self.session.silence.sleep_with_checks(clock::now() + period, interval / 4).await;
             while touches.try_join_next().is_some() {}
             if self.is_behind_transfer() {
                 touches.spawn(self.clone().keep_alive());

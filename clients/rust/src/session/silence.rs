@@ -1,17 +1,16 @@
 //! `Silence`: why no server has confirmed a session. A server cannot tell a paused client from one that is cut off, but
 //! the client can, by its own clock.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use quorate_sync::Mutex;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use super::clock;
 use crate::{Error, Reason, SessionState};
 
-/// Checks of the clock in each timeout. A pause is measured by how late a check is, so up to a tenth of the timeout can
-/// be missing in it.
+/// Minimum number of checks of the clock in each timeout. A pause is measured by how late a check is, so up to a tenth
+/// of the timeout can be missing in it.
 const CHECKS_PER_TIMEOUT: u32 = 10;
 
 #[derive(Debug)]
@@ -50,18 +49,26 @@ impl Silence {
         Silence { session_id, timeout, evidence: Mutex::new(evidence) }
     }
 
-    pub(super) async fn measure_pauses(&self) -> Infallible {
+    /// Waits until the clock of sessions reaches `until`, and checks it at least once in each `interval`. The checks
+    /// notice that the machine has resumed, and measure pauses. So the session's task has to be in such a wait all the
+    /// time.
+    pub(super) async fn sleep_with_checks(&self, until: Instant, interval: Duration) {
+        let interval = interval.min(self.timeout / CHECKS_PER_TIMEOUT);
         loop {
-            let due_at = self.evidence.lock().check_due_at;
-            clock::sleep_with_checks(due_at, self.timeout).await;
-            self.check_clock(&mut self.evidence.lock());
+            let now = self.check_clock(&mut self.evidence.lock());
+            if now >= until {
+                return;
+            }
+            sleep(interval.min(until - now)).await;
         }
     }
 
-    fn check_clock(&self, evidence: &mut Evidence) {
+    /// Returns the present time.
+    fn check_clock(&self, evidence: &mut Evidence) -> Instant {
         let now = clock::now();
         evidence.paused += now.saturating_duration_since(evidence.check_due_at);
         evidence.check_due_at = now + self.timeout / CHECKS_PER_TIMEOUT;
+        now
     }
 
     /// A reply may have waited for the end of a pause. That pause came after `sent_at`, and so it still counts.
@@ -70,8 +77,7 @@ impl Silence {
         if sent_at <= evidence.confirmed_at {
             return;
         }
-        self.check_clock(&mut evidence);
-        let waited = clock::now() - sent_at;
+        let waited = self.check_clock(&mut evidence) - sent_at;
         evidence.confirmed_at = sent_at;
         evidence.paused = evidence.paused.min(waited);
         evidence.refusal = None;
@@ -91,8 +97,7 @@ impl Silence {
     /// Says why there has been no confirmation so far.
     pub(super) fn explain(&self) -> String {
         let mut evidence = self.evidence.lock();
-        self.check_clock(&mut evidence);
-        let unconfirmed = clock::now() - evidence.confirmed_at;
+        let unconfirmed = self.check_clock(&mut evidence) - evidence.confirmed_at;
         if 3 * evidence.paused >= unconfirmed {
             return format!("this process did not run for {:.1} s", evidence.paused.as_secs_f64());
         }

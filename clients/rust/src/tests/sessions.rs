@@ -47,6 +47,18 @@ async fn keep_alive_follows_soon_after_a_suspension_of_the_machine() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn idle_session_has_one_timer_for_all_checks_of_its_clock() {
+    let fake = FakeEnsemble::default();
+    let _session = fake.client().open_session(TIMEOUT).await.expect("opened");
+    let metrics = tokio::runtime::Handle::current().metrics();
+    let before = metrics.worker_park_count(0);
+    tokio::time::sleep(10 * TIMEOUT).await;
+    let parks = metrics.worker_park_count(0) - before;
+    // A paused runtime parks twice for each timer. Each timeout has 12 checks, and the timers of 3 keep-alives.
+    assert!(parks < 500, "{parks} in ten timeouts");
+}
+
+#[tokio::test(start_paused = true)]
 async fn waiting_calls_do_not_delay_keep_alives() {
     let fake = FakeEnsemble::default();
     let session = fake.builder().outstanding_max(1).build().open_session(TIMEOUT).await.expect("opened");
