@@ -78,11 +78,11 @@ export function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Prom
   });
 }
 
-/** Waits; rejects with the reason of the signal if that aborts first. */
-export async function sleep(milliseconds: number, signal?: AbortSignal): Promise<void> {
+/** Waits; rejects with the reason of the signal if that aborts first. For `extensionMs`, see {@link startTimer}. */
+export async function sleep(milliseconds: number, signal?: AbortSignal, extensionMs?: Extension): Promise<void> {
   const controller = new LinkedAbortController([signal]);
   let stopTimer: (() => void) | undefined;
-  const waiting = new Promise<void>((resolve) => (stopTimer = startTimer(milliseconds, resolve)));
+  const waiting = new Promise<void>((resolve) => (stopTimer = startTimer(milliseconds, resolve, extensionMs)));
   try {
     await unlessAborted(waiting, controller.signal);
   } finally {

@@ -25,9 +25,10 @@ export function now(): number {
 
 /** Waits until {@link now} reaches `time`; rejects with the reason of the signal if that aborts first. */
 export async function sleepUntil(time: number, signal: AbortSignal): Promise<void> {
-  for (let remaining = time - now(); remaining > 0; remaining = time - now()) {
-    await sleep(Math.min(remaining, RESUME_DELAY_MAX_MS), signal);
-  }
+  const untilCheckMs = () => Math.min(time - now(), RESUME_DELAY_MAX_MS);
+  const firstMs = untilCheckMs();
+  // Extending a timer costs much less than another sleep, and an idle session does little else.
+  if (firstMs > 0) await sleep(firstMs, signal, untilCheckMs);
 }
 
 function canReadUptime(): boolean {
