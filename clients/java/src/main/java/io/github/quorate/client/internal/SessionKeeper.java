@@ -196,8 +196,9 @@ public final class SessionKeeper implements AutoCloseable {
         bypassAt = now + interval().toNanos() / 2;
         send(stream);
       }
-      long waitNanos = Math.min(bypassAt - now, CHECK_INTERVAL.toNanos());
+      long waitNanos = Math.min(nextAt - now, CHECK_INTERVAL.toNanos());
       if (!unanswered.isEmpty()) {
+        waitNanos = Math.min(waitNanos, bypassAt - now);
         waitNanos = Math.min(waitNanos, nanosToStall(connection, awaitedSince));
       }
       // The stream reports the end of the session even without a request.
