@@ -46,7 +46,7 @@ func (c *core) attempt(ctx *callContext, call *call) *Error {
 func (c *core) send(ctx *callContext, connection *connection, token string, call *call) *Error {
 	link, startedAt := c.pool.calls, time.Now()
 	// The window updates for an earlier upload can be further apart than the check waits.
-	isIdle := link.recordCall(connection) >= idleAfter && !connection.transfers.hasMovedWithin(idleAfter)
+	isIdle := link.recordCall(connection, startedAt) >= idleAfter && !connection.transfers.hasMovedWithin(idleAfter)
 	if call.isWriteOfSession() {
 		connection.unrepeatable.Add(1)
 		defer connection.unrepeatable.Add(-1)

@@ -18,6 +18,12 @@ func now() time.Time {
 	return time.Now().Add(suspension())
 }
 
+// elapsedByEitherClock returns the time between two results of time.Now, by the wall clock if that is longer. So it
+// includes a suspension of the machine, without the two system calls of now. It is too long if the wall clock leaps.
+func elapsedByEitherClock(from, until time.Time) time.Duration {
+	return max(until.Sub(from), until.Round(0).Sub(from.Round(0)))
+}
+
 // sleepUntil waits until now reaches a time, or until the context ends. If the machine is suspended meanwhile, the wait
 // ends at most delayMax after that time.
 func sleepUntil(ctx context.Context, until time.Time, delayMax time.Duration) error {

@@ -59,7 +59,7 @@ type connection struct {
 	nextKeepAliveAt time.Time
 	// resumable has the watches, followed leaders and keep-alive streams, each with the server in its last header.
 	resumable map[*stream]uint32
-	// lastCallAt is the start of the last call, by the clock of sessions.
+	// lastCallAt is the start of the last call.
 	lastCallAt time.Time
 }
 

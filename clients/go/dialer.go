@@ -132,7 +132,7 @@ func (d *dialer) connect(ctx context.Context, server address, config *tls.Config
 	client.WaitForStateChange(ctx, connectivity.Connecting)
 	c := &connection{server: server, socket: socket, grpc: client, route: route, tls: config, transfers: transfers}
 	c.isProxy = len(header.Get("server")) > 0
-	c.lastCallAt = now()
+	c.lastCallAt = time.Now()
 	c.resumable = make(map[*stream]uint32)
 	transfers.sendMarker = func() bool { return c.responds(historyMax) }
 	c.inUse, c.leave = context.WithCancel(context.Background())

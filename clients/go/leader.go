@@ -98,7 +98,7 @@ func (o *leaderObserver) receiveAll(stream *stream) *Error {
 	if err != nil {
 		return stream.failure(err)
 	}
-	stream.link.recordCall(stream.connection)
+	stream.link.recordCall(stream.connection, time.Now())
 	message, err := receive(stream, rpc, stream.core.stallTimeout)
 	if err != nil {
 		return stream.failure(err)

@@ -265,15 +265,15 @@ func (l *link) close() {
 }
 
 // recordCall notes that the server owes a reply. It returns the time since the last call.
-func (l *link) recordCall(c *connection) (idle time.Duration) {
+func (l *link) recordCall(c *connection, startedAt time.Time) (idle time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if c.silentSince.IsZero() {
-		c.silentSince = time.Now()
+		c.silentSince = startedAt
 	}
-	lastCallAt := c.lastCallAt
-	c.lastCallAt = now()
-	return c.lastCallAt.Sub(lastCallAt)
+	idle = elapsedByEitherClock(c.lastCallAt, startedAt)
+	c.lastCallAt = later(c.lastCallAt, startedAt)
+	return idle
 }
 
 // record processes the header of a reply.
