@@ -23,7 +23,6 @@ from quorate_client import (
     silence,
 )
 from quorate_client import session as session_module
-from quorate_client.session_state import SessionState
 from quorate_client.stream import Stream
 
 
@@ -266,20 +265,21 @@ def test_strict_suspension_of_the_machine_is_noticed(start_fake, advance):
 @pytest.mark.parametrize("is_asyncio", [False, True])
 def test_idle_session_sleeps_until_its_next_keep_alive(start_fake, monkeypatch, advance, is_asyncio):
     address = start_fake(SESSION_HANDLERS).address
-    waits, checks = [], []
-    receive, check_clock = Stream.receive, SessionState.check_clock
-    monkeypatch.setattr(Stream, "receive", lambda *arguments: waits.append(None) or receive(*arguments))
-    monkeypatch.setattr(SessionState, "check_clock", lambda state: checks.append(None) or check_clock(state))
+    waits, receive = [0], Stream.receive
+
+    def record_wait(stream, timeout, *interrupts):
+        waits.append(timeout)
+        return receive(stream, timeout, *interrupts)
 
     def stay_idle(session):
-        eventually(lambda: len(waits) >= 2)  # for the first reply, and after it
+        eventually(lambda: waits[-1] > session.timeout / 4)
+        # No timer knows of these leaps, as after a suspension of the machine.
         advance(session.timeout / 4)
-        earlier_checks = len(checks)
-        eventually(lambda: len(checks) >= earlier_checks + 3)
-        assert len(waits) == 2
-        # No timer knows of this leap, as after a suspension of the machine.
+        eventually(lambda: waits[-1] <= session.timeout / 12)
         advance(session.timeout / 4)
         eventually(lambda: session.remaining > session.timeout * 3 / 4)
+
+    monkeypatch.setattr(Stream, "receive", record_wait)
 
     async def run():
         async with aio.Client(address) as client, client.session(timeout=3000) as session:
@@ -290,3 +290,21 @@ def test_idle_session_sleeps_until_its_next_keep_alive(start_fake, monkeypatch, 
     else:
         with Client(address) as client, client.session(timeout=3000) as session:
             stay_idle(session)
+
+
+def test_suspension_is_noticed_while_a_slow_open_is_confirmed(start_fake, advance, pool):
+    timeout = 3000
+
+    def open_slowly(request, context):
+        advance(timeout / 3)
+        return open_session(request, context)
+
+    def answer_after_second_request(requests, context):
+        next(requests)
+        advance(timeout / 3)
+        for _ in requests:
+            yield reply(messages.KEEP_ALIVE, state="SESSION_STATE_ALIVE")
+
+    handlers = {messages.OPEN_SESSION: open_slowly, messages.KEEP_ALIVE: answer_after_second_request}
+    with Client(start_fake({**SESSION_HANDLERS, **handlers}).address) as client:
+        assert pool.submit(client.session, timeout).result(WAIT_MAX).id == 1

@@ -13,7 +13,11 @@ from quorate_client.errors import QuorateError, Reason
 from quorate_client.messages import KEEP_ALIVE, ROLE_LOOKING, TOUCH, Message, enum_name
 from quorate_client.session_state import now
 from quorate_client.signals import Signal
+from quorate_client.silence import RESUME_DELAY_MAX
 from quorate_client.stream import Stream
+
+SUSPENSION_MIN = 0.01
+"""Seconds by which the clock of sessions has to gain on that of timers to show a suspension, and not mere jitter."""
 
 FINAL_STATES: dict[str, tuple[Reason, str]] = {
     "expired": ("SESSION_EXPIRED", "the session has expired: open another one"),
@@ -38,40 +42,36 @@ class KeepAlives:
         self._interval = interval
         self._on_queued = on_queued
         self._next_at = -math.inf  # by the clock of sessions
-        self._halfway_at = math.inf  # to `_next_at`, if a reply is due and that time has not passed
+        self._halfway_at = math.inf  # to `_next_at`, unless that has passed
         self._unanswered: deque[float] = deque()  # when each was sent, by the clock of sessions
         self._awaited_since = 0.0  # of the next reply
-        self._overdue = Signal()
+        self._suspended = _time_suspended()  # when the present wait began
+        self._resumed = Signal()
 
-    def wake_if_overdue(self) -> None:
-        """Has to be called at short intervals, in any thread: timers stop while the machine is suspended."""
-        if now() >= self._due_at:
-            self._overdue.notify()
-
-    @property
-    def _due_at(self) -> float:
-        return min(self._halfway_at, self._next_at)
+    def notice_suspension(self) -> None:
+        """Has to be called at short intervals while no reply is due, in any thread. The timer for the next keep-alive
+        stops while the machine is suspended."""
+        if _time_suspended() - self._suspended >= SUSPENSION_MIN:
+            self._resumed.notify()
 
     async def next_reply(self) -> float:
         """Sends keep-alives until one has its reply. Returns the time at which that keep-alive was sent."""
         while True:
-            overdue = self._overdue.next()
+            resumed = self._resumed.next()
+            self._suspended = _time_suspended()
             if now() >= self._next_at:
                 self._check_queue()
                 self._send()
             elif now() >= self._halfway_at:
                 self._halfway_at = math.inf
                 self._check_queue()
-            timeout = min(self._due_at - now(), self._time_to_stall())
             # The stream reports the end of the session even without a request.
-            reply = await self._stream.receive(timeout, overdue)
+            reply = await self._stream.receive(self._time_to_wait(), resumed)
             if reply is not None:
                 _ensure_alive(reply)
                 if self._unanswered:
                     self._awaited_since = time.monotonic()
                     sent_at = self._unanswered.popleft()
-                    if not self._unanswered:
-                        self._halfway_at = math.inf
                     age = now() - sent_at
                     self._stream.servers.record_answered_keep_alive(time.monotonic() - age, self._interval)
                     return sent_at
@@ -90,6 +90,11 @@ class KeepAlives:
         self._next_at = sent_at + self._interval
         self._halfway_at = sent_at + self._interval / 2
         self._stream.send(KEEP_ALIVE.request(session=self._credential, token=self._stream.newer_token()))
+
+    def _time_to_wait(self) -> float:
+        if not self._unanswered:
+            return self._next_at - now()
+        return min(min(self._halfway_at, self._next_at) - now(), self._time_to_stall(), RESUME_DELAY_MAX)
 
     def _time_to_stall(self) -> float:
         if not self._unanswered:
@@ -121,6 +126,11 @@ async def touch(context: Context, credential: Message, timeout: float) -> float:
         rpc.cancel()
     spare.record_reply(connection, timeout, is_looking=reply.header.role == ROLE_LOOKING)
     return sent_at
+
+
+def _time_suspended() -> float:
+    """Returns by how many seconds the clock of sessions is ahead of that of timers."""
+    return now() - time.monotonic()
 
 
 def _ensure_alive(reply: Message) -> None:

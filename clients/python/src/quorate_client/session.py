@@ -243,7 +243,7 @@ class Session(Znodes):
     def _check_clock(self) -> float:
         """Returns the time until the next check."""
         if self._keep_alives is not None:
-            self._keep_alives.wake_if_overdue()
+            self._keep_alives.notice_suspension()
         return self._state.check_clock()
 
     def _on_queued(self) -> None:
