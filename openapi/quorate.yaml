@@ -32,7 +32,7 @@ info:
   license:
     name: Apache-2.0
     identifier: Apache-2.0
-  version: 0.1.7
+  version: 0.1.8
 servers:
 - url: http://localhost:7180
   description: A server on this machine
@@ -8441,7 +8441,7 @@ components:
         version:
           type: string
           description: The version of that server.
-          example: 0.1.7
+          example: 0.1.8
         watches:
           type: integer
           format: int64
@@ -9057,7 +9057,7 @@ components:
         version:
           type: string
           description: Release of the gateway.
-          example: 0.1.7
+          example: 0.1.8
     History:
       type: object
       description: A page of the changes of a znode.
@@ -10454,7 +10454,7 @@ components:
         version:
           type: string
           description: The version of the server.
-          example: 0.1.7
+          example: 0.1.8
         watches:
           type: integer
           format: int64

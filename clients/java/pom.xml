@@ -6,7 +6,7 @@
 
   <groupId>io.github.quorate</groupId>
   <artifactId>quorate-client</artifactId>
-  <version>0.1.7</version>
+  <version>0.1.8</version>
 
   <name>Quorate client</name>
   <description>Java client of Quorate, a coordination service with ZooKeeper's model</description>

@@ -1,3 +1,3 @@
 """The version of this package, which is that of the server."""
 
-VERSION = "0.1.7"
+VERSION = "0.1.8"

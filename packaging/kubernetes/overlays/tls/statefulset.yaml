@@ -44,7 +44,7 @@ spec:
       terminationGracePeriodSeconds: 300
       containers:
       - name: quorate
-        image: quorate:0.1.7
+        image: quorate:0.1.8
         resources:
           limits:
             memory: 1Gi
