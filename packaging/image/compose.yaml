@@ -2,7 +2,8 @@
 #
 #   docker compose --file packaging/image/compose.yaml up
 #
-# ZooKeeper's clients connect to localhost:2181,localhost:2182,localhost:2183.
+# ZooKeeper's clients connect to 127.0.0.1:2181,127.0.0.1:2182,127.0.0.1:2183. They need no credentials, so the ports
+# are published only on this host.
 
 x-server: &server
   image: quorate
@@ -12,7 +13,7 @@ services:
   zoo1:
     <<: *server
     hostname: zoo1
-    ports: ["2181:2181"]
+    ports: ["127.0.0.1:2181:2181"]
     volumes: ["data1:/data", "datalog1:/datalog"]
     environment:
       ZOO_MY_ID: 1
@@ -20,7 +21,7 @@ services:
   zoo2:
     <<: *server
     hostname: zoo2
-    ports: ["2182:2181"]
+    ports: ["127.0.0.1:2182:2181"]
     volumes: ["data2:/data", "datalog2:/datalog"]
     environment:
       ZOO_MY_ID: 2
@@ -28,7 +29,7 @@ services:
   zoo3:
     <<: *server
     hostname: zoo3
-    ports: ["2183:2181"]
+    ports: ["127.0.0.1:2183:2181"]
     volumes: ["data3:/data", "datalog3:/datalog"]
     environment:
       ZOO_MY_ID: 3
