@@ -7,6 +7,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from string import Template
 
+import pytest
+
 from conftest import PACKAGES, REPOSITORY
 from containers import Container, Image, run
 
@@ -56,6 +58,28 @@ def test_backup_service_writes_a_backup(debian: Image, tmp_path: Path) -> None:
     server.run(*read_service(debian, "quorate-backup")[1])
     [backup] = (tmp_path / "backups").iterdir()
     server.run("quorate", "snapshot", "inspect", f"/var/lib/quorate-backup/{backup.name}")
+
+
+def test_backup_service_uses_the_password_unless_it_has_other_credentials(debian: Image, tmp_path: Path) -> None:
+    server = start_service(debian, tmp_path / "data")
+    server.wait_for(" serves")
+    server.run("quorate", "create", "/private")
+    server.run("quorate", "setAcl", "/private", "ip:192.0.2.1:cdrwa")
+    backup = read_service(debian, "quorate-backup")[1]
+    (tmp_path / "data/other").write_text("other:secret")
+    (tmp_path / "data/other").chmod(0o644)
+    with pytest.raises(AssertionError, match=r"operator\.password"):
+        server.run("env", "QUORATE_PASSWORD_FILE=/var/lib/quorate/other", *backup)
+    server.run(*backup)
+    assert len(list((tmp_path / "backups").iterdir())) == 1
+
+
+def test_backup_service_works_without_the_password(debian: Image, tmp_path: Path) -> None:
+    """A server with an auth file, or with another data directory, has none there."""
+    server = start_service(debian, tmp_path / "data")
+    server.wait_for(" serves")
+    (tmp_path / "data/operator.password").unlink()
+    server.run(*read_service(debian, "quorate-backup")[1])
 
 
 def test_system_has_certificate_authorities(debian: Image) -> None:
