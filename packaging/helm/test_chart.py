@@ -1,5 +1,6 @@
 """The chart without a cluster: its manifests are valid, fit together, and equal those for kustomize."""
 
+import base64
 import json
 import os
 import re
@@ -15,10 +16,11 @@ HELM = Path(__file__).parent
 CHART = HELM / "quorate"
 MANIFESTS = HELM.parent / "kubernetes"
 
-RELEASES = ["eccdc6f0", "1bb3f034", "8d3bf350", "eadb1449", "fd90544b"]
+RELEASES = ["eccdc6f0", "1bb3f034", "8d3bf350", "eadb1449", "fd90544b", "bc24766b"]
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 
 ON = {"enabled": True}
+INSECURE = {"insecure": True}
 OBSERVERS = {"observers": {"replicas": 2, "env": {"QUORATE_SUBSCRIBERS_MAX": 50_000}}}
 BALANCER = {"type": "LoadBalancer"}
 PUBLISHED = {"service": BALANCER, "observers": {"replicas": 1, "service": BALANCER}}
@@ -37,9 +39,8 @@ VALUES = {
         "env": {"QUORATE_FOLLOW_ZOOKEEPER": "a:2888,b:2888"},
         "secrets": ["zookeeper.example"],
     },
-    "own account": {"tls": ON, "tokens": ON, "backups": ON | {"ownAccount": True}},
     "platform": {
-        "backups": ON | {"podLabels": {"mesh": "off"}, "podAnnotations": {"mesh": "off"}},
+        "backups": ON | {"podLabels": {"mesh": "off"}, "podAnnotations": {"mesh": "off"}, "passwordSecret": "own"},
         "image": {"pullPolicy": "Always"},
         "terminationGracePeriodSeconds": 2_000_000,
         "nodeSelector": {"disk": "ssd"},
@@ -76,6 +77,12 @@ def by_name(text):
 
 
 def render(values, release="quorate", chart=CHART):
+    """Chooses `insecure` unless the values turn on TLS."""
+    has_tls = values.get("tls", {}).get("enabled")
+    return render_exactly(values if has_tls else values | INSECURE, release, chart)
+
+
+def render_exactly(values, release="quorate", chart=CHART):
     result = helm(values, "template", release, chart=chart)
     assert result.returncode == 0, result.stderr
     return by_name(result.stdout)
@@ -83,6 +90,17 @@ def render(values, release="quorate", chart=CHART):
 
 def server_pod(manifests):
     return manifests["StatefulSet/quorate"]["spec"]["template"]
+
+
+def backup_pod(manifests):
+    return manifests["CronJob/quorate-backup"]["spec"]["jobTemplate"]["spec"]["template"]
+
+
+def secret_at(pod, path):
+    """Returns the source of the secret that is mounted as this directory."""
+    [name] = [mount["name"] for mount in pod["spec"]["containers"][0]["volumeMounts"] if mount["mountPath"] == path]
+    [volume] = [volume for volume in pod["spec"]["volumes"] if volume["name"] == name]
+    return volume["secret"]
 
 
 def variables_of(pod):
@@ -151,14 +169,95 @@ def test_job_uses_the_claim_at_the_installation_and_deletes_no_backup():
     assert job({"replicas": 5}) == first
 
 
-def test_only_an_own_account_for_backups_has_the_scope_that_releases_refuse():
-    assert "cluster:backup" not in render(VALUES["all"])["ConfigMap/quorate"]["data"]["auth.toml"]
-    manifests = render(VALUES["own account"])
-    job = manifests["CronJob/quorate-backup"]["spec"]["jobTemplate"]["spec"]
-    account = job["template"]["spec"]["serviceAccountName"]
+@pytest.mark.parametrize("obsolete", [{}, {"ownAccount": False}, {"ownAccount": True}])
+def test_backups_have_their_own_account(obsolete):
+    manifests = render({"tls": ON, "tokens": ON, "backups": ON | obsolete})
+    account = backup_pod(manifests)["spec"]["serviceAccountName"]
     assert f"ServiceAccount/{account}" in manifests
     assert account != server_pod(manifests)["spec"]["serviceAccountName"]
     assert f':default:{account}"\nscopes = ["cluster:backup"]' in manifests["ConfigMap/quorate"]["data"]["auth.toml"]
+
+
+def test_job_with_a_token_gets_no_key_of_the_servers():
+    manifests = render(VALUES["all"])
+    assert secret_at(backup_pod(manifests), "/tls")["items"] == [{"key": "ca.crt", "path": "ca.crt"}]
+    assert "items" not in secret_at(server_pod(manifests), "/tls")
+    assert "items" not in secret_at(backup_pod(render(VALUES["tls"])), "/tls")
+
+
+@pytest.mark.parametrize("security", [INSECURE, {"tls": ON}])
+@pytest.mark.parametrize("own", ["", "own"])
+def test_servers_and_backups_share_a_password(security, own):
+    manifests = render(security | OBSERVERS | {"backups": ON | {"passwordSecret": own}})
+    assert ("Secret/quorate-operator" in manifests) == (not own)
+    for pod, variable in (
+        (server_pod(manifests), "SHARED_PASSWORD_FILE"),
+        (manifests["StatefulSet/quorate-observers"]["spec"]["template"], "SHARED_PASSWORD_FILE"),
+        (backup_pod(manifests), "QUORATE_PASSWORD_FILE"),
+    ):
+        file = Path(variables_of(pod)[variable])
+        secret = secret_at(pod, str(file.parent))
+        assert secret["secretName"] == (own or "quorate-operator")
+        assert secret["items"] == [{"key": "operator.password", "path": file.name}]
+
+
+def test_password_is_random_and_changes_no_pod():
+    one, other = (render(VALUES["tls"]) for _ in range(2))
+    assert {key for key in one if one[key] != other[key]} == {"Secret/quorate-operator"}
+    line = base64.b64decode(one["Secret/quorate-operator"]["data"]["operator.password"]).decode()
+    assert re.fullmatch(r"operator:[A-Za-z0-9]{32}\n", line)
+
+
+@pytest.mark.parametrize("values", [INSECURE, {"tls": ON}, VALUES["all"]])
+def test_only_backups_without_tokens_need_a_shared_password(values):
+    manifests = render(values)
+    manifests.pop("ConfigMap/quorate")
+    assert "operator.password" not in str(manifests)
+
+
+def test_script_installs_the_shared_password_before_the_server_starts(tmp_path):
+    shared, installed = tmp_path / "shared", tmp_path / "data/operator.password"
+    variables = {"QUORATE_DATA_DIR": installed.parent, "SHARED_PASSWORD_FILE": shared, "QUORATE_MEMBER": "1=a:7182"}
+    output = run_membership("start echo started 2>&1", variables)
+    assert "cannot write" in " ".join(output)
+    assert output[-1] == "started"
+    for password in "operator:first", "operator:second":
+        shared.write_text(password)
+        assert run_membership(f"start cat {installed}", variables) == [password]
+        assert installed.stat().st_mode & 0o777 == 0o600
+    before = installed.stat().st_mtime_ns
+    run_membership("start true", variables)
+    assert installed.stat().st_mtime_ns == before
+
+
+def test_script_changes_members_with_the_password_unless_it_has_other_credentials(tmp_path):
+    stubs = """
+        read_members() { version=7; }
+        ask_for_replicas() { echo 1; }
+        quorate() { echo "$@" >&3; }
+    """
+
+    def options(variables):
+        variables |= {"HOSTNAME": "quorate-1", "QUORATE_DATA_DIR": tmp_path}
+        words = run_membership(f"{stubs}\nadjust_members 3>&1", variables)
+        return words[1 : words.index("--if-version")]
+
+    assert options({}) == []
+    password = tmp_path / "operator.password"
+    password.touch()
+    assert options({}) == ["--password-file", str(password)]
+    for variable in "QUORATE_TOKEN_FILE", "QUORATE_TOKEN", "QUORATE_PASSWORD_FILE":
+        assert options({variable: "own"}) == []
+
+
+def test_only_the_choice_of_insecure_trusts_the_network():
+    assert variables_of(server_pod(render_exactly(INSECURE)))["QUORATE_INSECURE"] == "true"
+    assert "QUORATE_INSECURE" not in variables_of(server_pod(render_exactly({"tls": ON})))
+
+
+def test_compose_publishes_only_on_this_host():
+    services = yaml.safe_load((HELM.parent / "image/compose.yaml").read_text())["services"]
+    assert {port.split(":")[0] for service in services.values() for port in service["ports"]} == {"127.0.0.1"}
 
 
 def test_image_has_the_version_of_the_program():
@@ -224,7 +323,7 @@ def test_pods_call_servers_by_names_in_the_domain_of_the_certificates(domain):
         server = variables["QUORATE_SERVER"].replace("(", "{").replace(")", "}")
         called = run_membership(f"echo {server}; address_of 1; address_of_observer 101", variables)
         assert called == [f"https://{host}:7181", f"{voter}:7182", f"{observer}:7182"]
-    backup = variables_of(manifests["CronJob/quorate-backup"]["spec"]["jobTemplate"]["spec"]["template"])
+    backup = variables_of(backup_pod(manifests))
     assert backup.get("QUORATE_SERVER_NAME") == (voter if domain else None)
 
 
@@ -280,7 +379,7 @@ def test_empty_maps_and_lists_may_be_null():
 
     values = yaml.safe_load((CHART / "values.yaml").read_text())
     values["observers"]["replicas"] = 1
-    values["backups"] |= ON
+    values["backups"] |= ON | {"passwordSecret": "own"}
     values["monitoring"] |= ON
     assert render(with_nulls(values)) == render(values)
     assert render(OBSERVERS | {"env": None}) == render(OBSERVERS)
@@ -310,7 +409,7 @@ def test_values_for_the_platform_reach_the_pods():
     values = VALUES["platform"]
     manifests = render(values)
     server = server_pod(manifests)
-    backup = manifests["CronJob/quorate-backup"]["spec"]["jobTemplate"]["spec"]["template"]
+    backup = backup_pod(manifests)
     for pod in server["spec"], backup["spec"]:
         assert all(pod[field] == values[field] for field in ("nodeSelector", "tolerations", "priorityClassName"))
         assert set(pod["securityContext"]) == {
@@ -355,7 +454,7 @@ def test_copy_of_the_chart_works_as_a_subchart(tmp_path):
     parent = {"apiVersion": "v2", "name": "shop", "version": "1.0.0", "dependencies": [dependency]}
     (tmp_path / "Chart.yaml").write_text(json.dumps(parent))
     values = {"monitoring": ON}
-    assert render({"quorate": ON | values}, chart=tmp_path) == render(values)
+    assert render_exactly({"quorate": ON | INSECURE | values}, chart=tmp_path) == render(values)
 
 
 @pytest.mark.parametrize("length", [37, 38, 44, 45, 53])
@@ -364,7 +463,7 @@ def test_long_names_fit_and_differ(length):
     assert not one.keys() & other.keys()
     for kind, name in (key.split("/") for key in one):
         assert len(name) <= (52 if kind in ("StatefulSet", "CronJob") else 63)
-        assert "quorate" in name or kind in ("CronJob", "Job")
+        assert "quorate" in name or kind in ("CronJob", "Job") or name.endswith("-backup")
 
 
 @pytest.fixture(scope="module", params=RELEASES)
@@ -376,15 +475,15 @@ def released(request):
 
 @pytest.mark.parametrize(("release", "values"), [("quorate", VALUES["all"]), ("x" * 37, VALUES["all"]), ("x" * 44, {})])
 def test_upgrade_keeps_names_and_immutable_fields(released, release, values):
-    def lasting(chart):
-        manifests = render(values, release, chart)
+    def lasting(manifests):
         [spec] = [manifest["spec"] for manifest in manifests.values() if manifest["kind"] == "StatefulSet"]
         pod = spec.pop("template")["spec"]
         claims = [each["spec"] for each in manifests.values() if each["kind"] == "PersistentVolumeClaim"]
-        names = {name for name in manifests if not name.startswith("Job/")}
+        # Releases have no account for backups.
+        names = {name for name in manifests if not re.fullmatch("Job/.*|ServiceAccount/.*-backup", name)}
         return names, spec, claims, pod["volumes"], pod["securityContext"]
 
-    assert lasting(CHART) == lasting(released)
+    assert lasting(render(values, release)) == lasting(render_exactly(values, release, released))
 
 
 def test_defaults_of_the_release_give_the_same(released, tmp_path):
@@ -394,6 +493,8 @@ def test_defaults_of_the_release_give_the_same(released, tmp_path):
     assert render(VALUES["all"], chart=tmp_path) == render(VALUES["all"])
     observers = {"observers": {"replicas": 2, "env": None}}
     assert render(observers, chart=tmp_path) == render(observers)
+    assert server_pod(render(VALUES["tls"], chart=tmp_path)) == server_pod(render(VALUES["tls"]))
+    assert "tls.enabled=true" in helm({}, "template", chart=tmp_path).stderr
 
 
 def test_two_releases_share_no_resource():
@@ -403,13 +504,16 @@ def test_two_releases_share_no_resource():
 @pytest.mark.parametrize(
     ("values", "error"),
     [
+        ({}, "set tls.enabled=true, which needs certificates, or insecure=true"),
+        (INSECURE | {"tls": ON}, "exclude each other"),
         ({"replica": 5}, "replica"),
         ({"backups": {"keep": 0}}, "keep"),
         ({"tokens": ON}, "needs tls.enabled"),
+        (INSECURE | {"tokens": ON}, "needs tls.enabled"),
         ({"tls": ON | {"domain": "cluster.local"}}, "such as default.svc"),
         ({"observers": {"replicas": 156}}, "155"),
-        (OBSERVERS | {"replicas": 101}, "at most 100"),
-        (OBSERVERS | {"env": {"QUORATE_MEMBER": "1=a:7182"}}, "remove QUORATE_MEMBER"),
+        (INSECURE | OBSERVERS | {"replicas": 101}, "at most 100"),
+        (INSECURE | OBSERVERS | {"env": {"QUORATE_MEMBER": "1=a:7182"}}, "remove QUORATE_MEMBER"),
     ],
 )
 def test_wrong_values_are_refused(values, error):

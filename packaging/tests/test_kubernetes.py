@@ -21,8 +21,8 @@ from conftest import PROGRAM, REPOSITORY, build_image
 from containers import run, wait_until
 
 CHART = "packaging/helm/quorate"
-RELEASE = "fd90544b"
-RELEASED_IMAGE = "quorate:0.1.6"
+RELEASE = "bc24766b"
+RELEASED_IMAGE = "quorate:0.1.7"
 # Less than a pod takes to come back, and more than an election.
 PAUSE_MAX_SECONDS = 8
 SERVERS = [f"quorate-{number}.quorate-servers" for number in range(1, 6)]
@@ -73,6 +73,10 @@ class Ensemble:
     def members(self) -> dict:
         return json.loads(self.quorate("members", "--output=json"))
 
+    def restrict(self, path: str) -> None:
+        """Gives a znode an ACL that admits none of the chart's pods."""
+        self.quorate("setAcl", path, "ip:192.0.2.1:cdrwa")
+
     def ids(self, membership: str) -> list[int]:
         return [member["server_id"] for member in self.members()["members"] if member["membership"] == membership]
 
@@ -109,6 +113,9 @@ class Ensemble:
         self.cluster.call("POST", "persistentvolumes", {"metadata": {"generateName": "volume-"}, "spec": spec})
 
     def apply(self, values: dict, replicas: int, chart: Path = REPOSITORY / CHART, options: Sequence[str] = ()) -> None:
+        """Chooses `insecure` unless the values have TLS. The chart of the release has no such value."""
+        if "tls" not in values and chart == REPOSITORY / CHART:
+            values = values | {"insecure": True}
         self.provide_volumes(replicas)
         file = self.directory / "values.json"
         file.write_text(json.dumps(ONE_NODE | values | {"replicas": replicas}).replace("NAMESPACE", self.namespace))
@@ -241,12 +248,50 @@ def test_release_is_upgraded_in_place_and_rolled_back(ensemble: Ensemble, releas
     ensemble.quorate("create", "/before")
     ensemble.job("before")
     with ensemble.writing(through_service=True):
-        ensemble.run("helm", "upgrade", "quorate", REPOSITORY / CHART, "--reuse-values")
+        upgrade = ["upgrade", "quorate", REPOSITORY / CHART, "--reuse-values"]
+        with pytest.raises(AssertionError, match="needs insecure=true"):
+            ensemble.run("helm", *upgrade)
+        ensemble.run("helm", *upgrade, "--set=insecure=true")
         ensemble.wait_for(3)
+        ensemble.job("after")
         assert ensemble.pod(1)["spec"]["containers"][0]["image"] != RELEASED_IMAGE
         ensemble.run("helm", "rollback", "quorate")
         ensemble.wait_for(3)
     ensemble.quorate("stat", "/before")
+
+
+@pytest.mark.parametrize("security", ["tls", "tokens"])
+def test_release_with_acls_is_upgraded_and_stays_operable(ensemble: Ensemble, released: Path, security: str) -> None:
+    values = VALUES[security] | {"backups": ON}
+    ensemble.install(values, 3, released)
+    ensemble.quorate("create", "/private")
+    ensemble.restrict("/private")
+    ensemble.run("helm", "upgrade", "quorate", REPOSITORY / CHART, "--reuse-values")
+    ensemble.job("during")
+    ensemble.wait_for(3)
+    # The servers keep running, so this upgrade has to keep their password.
+    ensemble.install(values, 4)
+    ensemble.job("after")
+    backup = max((ensemble.directory / "quorate-backups").iterdir())
+    assert "restored" in ensemble.job("restore", "quorate", "restore", f"/backups/{backup.name}", "--yes")
+
+
+def test_members_change_with_acls_and_without_a_shared_password(ensemble: Ensemble) -> None:
+    ensemble.install(VALUES["tls"], 1)
+    ensemble.restrict("/")
+    with pytest.raises(AssertionError, match=r"operator\.password"):
+        ensemble.quorate("backup", "/data/refused.qsnap")
+    ensemble.quorate("backup", "/data/taken.qsnap", "--password-file=/data/quorate/operator.password")
+    for replicas in 3, 2:
+        ensemble.install(VALUES["tls"], replicas)
+
+
+@pytest.mark.parametrize("security", ["plain", "tls"])
+def test_own_password_takes_backups_despite_an_acl_on_the_root(ensemble: Ensemble, security: str) -> None:
+    ensemble.call("POST", "secrets", {"metadata": {"name": "own"}, "stringData": {"operator.password": "me:secret"}})
+    ensemble.install(VALUES[security] | {"backups": ON | {"passwordSecret": "own"}}, 3)
+    ensemble.restrict("/")
+    ensemble.job("backup")
 
 
 def test_update_stops_no_server_that_the_quorum_needs(ensemble: Ensemble) -> None:
@@ -257,7 +302,7 @@ def test_update_stops_no_server_that_the_quorum_needs(ensemble: Ensemble) -> Non
             with pytest.raises(AssertionError, match="while quorate-1 is not ready"):
                 ensemble.apply(changed, 3)
             # A change that restarts no pod passes.
-            ensemble.apply({"backups": ON}, 3)
+            ensemble.apply({"service": {"annotations": {"team": "red"}}}, 3)
             # Without the check, as with kubectl, the pod waits. It does so for longer than without a leader.
             waiting = ensemble.pod(3)["metadata"]["uid"]
             ensemble.apply(changed | {"updateWithPodsDown": True}, 3)
@@ -435,7 +480,7 @@ def test_jobs_back_up_and_restore(ensemble: Ensemble, security: str) -> None:
     values = VALUES[security] | {"backups": ON | {"keep": 1}}
     if "tokens" in values:
         # Backups need no grant of the user.
-        values |= {"tokens": ON, "backups": values["backups"] | {"ownAccount": True}}
+        values |= {"tokens": ON}
     ensemble.install(values, 1)
     backups = []
     for job in "first", "second":

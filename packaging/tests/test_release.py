@@ -34,7 +34,8 @@ def test_each_file_has_a_checksum() -> None:
 
 def test_chart_package_renders_as_its_source() -> None:
     source = REPOSITORY / "packaging/helm/quorate"
-    assert run("helm", "template", package("quorate-[0-9]*.tgz")) == run("helm", "template", source)
+    template = ["helm", "template", "--set=insecure=true"]
+    assert run(*template, package("quorate-[0-9]*.tgz")) == run(*template, source)
 
 
 @each_architecture

@@ -42,12 +42,15 @@ observers:
     loadBalancerSourceRanges: []
     annotations: {}
 
+# Set either this or `tls.enabled`. With `insecure`, every pod that reaches the servers can read and change the data.
+insecure: false
+
 # TLS for clients and between servers. The secrets have the keys tls.crt, tls.key and ca.crt, as from cert-manager.
 tls:
   enabled: false
   # Empty: NAME-tls.
   secret: ""
-  # Its CA must sign only for servers. Empty: NAME-peer-tls.
+  # Empty: NAME-peer-tls. Its CA must give no client a certificate with the name of a server.
   peerSecret: ""
   # For certificates with *.NAME-servers.DOMAIN: NAMESPACE, NAMESPACE.svc or NAMESPACE.svc.cluster.local.
   # Empty: they list each server, as NAME-1.NAME-servers.
@@ -70,12 +73,15 @@ monitoring:
   labels: {}
 
 backups:
+  # Without tokens, a change of this value restarts the servers, which get the job's password at their start.
   enabled: false
   schedule: "0 3 * * *"
   # Number of backups that stay.
   keep: 14
-  # With tokens: the job gets a service account with only the scope cluster:backup. Servers up to 0.1.3 refuse that scope.
-  ownAccount: false
+  # Without tokens: a secret whose key operator.password has the line NAME:PASSWORD. It makes the job the super user.
+  # Empty: the chart creates NAME-operator. Name your own if you use `helm template` or Argo CD, which cannot read that
+  # secret back, and would change the password each time.
+  passwordSecret: ""
   podLabels: {}
   podAnnotations: {}
   storage:
@@ -119,7 +125,7 @@ commonLabels: {}
 
 # The service for clients.
 service:
-  # Empty: ClusterIP. Without `tls`, every host that reaches a LoadBalancer or a NodePort can read and change the data.
+  # Empty: ClusterIP. With `insecure`, any host that reaches a LoadBalancer or NodePort can read and change the data.
   type: ""
   loadBalancerSourceRanges: []
   annotations: {}

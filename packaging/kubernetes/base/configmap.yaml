@@ -1,4 +1,4 @@
-# Generated from the chart by packaging/helm/write-manifests.
+# Generated from the chart by packaging/helm/write-manifests, with the values insecure=true.
 # The files in /chart of each server.
 apiVersion: v1
 kind: ConfigMap
@@ -18,6 +18,8 @@ data:
     #
     # The voters do the same for the stateful set of observers, so that its last pod and dead pods are removed, too. In the
     # pod of an observer, OBSERVER_OF names the stateful set of the voters, and the script only starts the server.
+    #
+    # If SHARED_PASSWORD_FILE is set, that file becomes the operator's password of the server, for the job that takes backups.
     set -uo pipefail
 
     set_name=${OBSERVER_OF:-${HOSTNAME%-*}}
@@ -140,6 +142,16 @@ data:
         done
     }
 
+    # Without an auth file, a change of members needs the operator's password once a client has set an ACL. The script calls
+    # only the server in its own pod, so it uses that server's password, unless the pod has other credentials.
+    reconfig() {
+        local password=$QUORATE_DATA_DIR/operator.password
+        if [ -z "${QUORATE_TOKEN_FILE:-}${QUORATE_TOKEN:-}${QUORATE_PASSWORD_FILE:-}" ] && [ -e "$password" ]; then
+            set -- --password-file "$password" "$@"
+        fi
+        quorate reconfig "$@"
+    }
+
     # Makes one change. A new pod is an observer until it is up to date, so one that cannot start counts in no quorum.
     adjust_members() {
         local replicas id changes=()
@@ -157,7 +169,7 @@ data:
         ((${#changes[@]} > 0)) || plan_observers
         ((${#changes[@]} > 0)) || return
         echo "membership: replicas is $replicas: quorate reconfig ${changes[*]}" >&2
-        quorate reconfig --if-version "$version" "${changes[@]}" > /dev/null
+        reconfig --if-version "$version" "${changes[@]}" > /dev/null
     }
 
     # In a cluster with IPv6, probes and services use the pod's address of that family. `[::]` also accepts IPv4.
@@ -168,8 +180,18 @@ data:
         done
     }
 
+    # A full disk must neither destroy an installed password, nor keep the server down.
+    install_shared_password() {
+        local password=$QUORATE_DATA_DIR/operator.password
+        if cmp --silent "$SHARED_PASSWORD_FILE" "$password"; then return; fi
+        if ! { mkdir --parents "$QUORATE_DATA_DIR" && install --mode=600 "$SHARED_PASSWORD_FILE" "$password"; }; then
+            echo "membership: cannot write $password: this server may refuse backups until its next start" >&2
+        fi
+    }
+
     start() {
         local replicas id members=()
+        if [ -n "${SHARED_PASSWORD_FILE:-}" ]; then install_shared_password; fi
         if [[ ${POD_IP:-} == *:* ]]; then listen_on_ipv6; fi
         if [ -n "${QUORATE_MEMBER:-}" ]; then exec "$@"; fi
         # The first process of a container ignores signals for which it has no handler.

@@ -1,4 +1,4 @@
-# Generated from the chart by packaging/helm/write-manifests.
+# Generated from the chart by packaging/helm/write-manifests, with the values insecure=true.
 # Works only if the network plug-in of the cluster enforces policies.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

@@ -1,4 +1,4 @@
-# Generated from the chart by packaging/helm/write-manifests.
+# Generated from the chart by packaging/helm/write-manifests, with the values insecure=true.
 # The pods may read `replicas` of the stateful sets of voters and observers, and nothing else.
 apiVersion: v1
 kind: ServiceAccount

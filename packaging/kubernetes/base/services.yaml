@@ -1,4 +1,4 @@
-# Generated from the chart by packaging/helm/write-manifests.
+# Generated from the chart by packaging/helm/write-manifests, with the values insecure=true.
 # For clients.
 apiVersion: v1
 kind: Service

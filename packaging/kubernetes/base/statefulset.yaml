@@ -1,9 +1,9 @@
-# Generated from the chart by packaging/helm/write-manifests.
+# Generated from the chart by packaging/helm/write-manifests, with the values insecure=true.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    quorate/pod-checksum: a314804f3b922c77
+    quorate/pod-checksum: 4ddc7a85662affc3
   labels:
     app.kubernetes.io/name: quorate
   name: quorate

@@ -110,6 +110,10 @@ QUORATE_KEY: /tls/tls.key
 - name: tls
   secret:
     secretName: {{ .Values.tls.secret | default (printf "%s-tls" (include "quorate.name" .)) }}
+    {{- if and .isBackup .Values.tokens.enabled }}
+    # The key of this certificate would let the job pose as a server.
+    items: [{key: ca.crt, path: ca.crt}]
+    {{- end }}
     defaultMode: 0440
 {{- if .Values.tokens.enabled }}
 - name: token
@@ -117,6 +121,25 @@ QUORATE_KEY: /tls/tls.key
     sources:
     - serviceAccountToken: {audience: quorate, path: token}
 {{- end }}
+{{- end }}
+
+{{/*
+Name of the secret with the operator's password that all servers share, or nothing. Only the job for backups needs one,
+because it may reach any server. Servers with an auth file accept no such password.
+*/}}
+{{- define "quorate.passwordSecret" -}}
+{{- if and .Values.backups.enabled (not .Values.tokens.enabled) -}}
+{{ .Values.backups.passwordSecret | default (printf "%s-operator" (include "quorate.name" .)) }}
+{{- end }}
+{{- end }}
+
+{{/* Takes the name of the secret. With `items`, Kubernetes reports a secret that lacks the key. */}}
+{{- define "quorate.passwordVolume" -}}
+- name: operator
+  secret:
+    secretName: {{ quote . }}
+    items: [{key: operator.password, path: operator.password}]
+    defaultMode: 0440
 {{- end }}
 
 {{/* Turns a map of variables into a container's list. Without toJson, 2000000 would become 2e+06. */}}

@@ -37,12 +37,17 @@ QUORATE_SERVER: https://{{ $set }}-$(QUORATE_SERVER_ID).{{ $set }}-servers{{ wit
 {{ include "quorate.clientVariables" . }}
 {{- else }}
 QUORATE_ZOOKEEPER: 0.0.0.0:2181
+{{- end }}
+{{- if .Values.insecure }}
 # Clients need no credentials: the network policy says which pods may connect.
 QUORATE_INSECURE: "true"
 {{- end }}
 {{- if .Values.tokens.enabled }}
 QUORATE_AUTH: /chart/auth.toml
 QUORATE_TLS_CLIENT_AUTH: optional
+{{- end }}
+{{- if include "quorate.passwordSecret" . }}
+SHARED_PASSWORD_FILE: /operator/operator.password
 {{- end }}
 {{- end }}
 
@@ -117,6 +122,9 @@ spec:
     {{- include "quorate.clientMounts" . | nindent 4 }}
     - {name: peer-tls, mountPath: /peer-tls, readOnly: true}
     {{- end }}
+    {{- if include "quorate.passwordSecret" . }}
+    - {name: operator, mountPath: /operator, readOnly: true}
+    {{- end }}
     {{- range $index, $secret := .Values.secrets }}
     - {name: secret-{{ $index }}, mountPath: /secrets/{{ $secret }}, readOnly: true}
     {{- end }}
@@ -133,6 +141,9 @@ spec:
   {{- include "quorate.clientVolumes" . | nindent 2 }}
   - name: peer-tls
     secret: {secretName: {{ .Values.tls.peerSecret | default (printf "%s-peer-tls" $name) }}, defaultMode: 0440}
+  {{- end }}
+  {{- with include "quorate.passwordSecret" . }}
+  {{- include "quorate.passwordVolume" . | nindent 2 }}
   {{- end }}
   {{- range $index, $secret := .Values.secrets }}
   - name: secret-{{ $index }}

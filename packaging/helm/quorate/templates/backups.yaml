@@ -6,7 +6,7 @@
 spec:
   restartPolicy: Never
   automountServiceAccountToken: false
-  serviceAccountName: {{ if .Values.backups.ownAccount }}{{ include "quorate.backupName" . }}{{ else }}{{ $name }}{{ end }}
+  serviceAccountName: {{ include "quorate.backupName" . }}
   {{- include "quorate.podSettings" . | nindent 2 }}
   containers:
   - name: backup
@@ -20,6 +20,9 @@ spec:
     - {name: QUORATE_SERVER_NAME, value: {{ $name }}-1.{{ $name }}-servers.{{ . }}}
     {{- end }}
     {{- end }}
+    {{- if include "quorate.passwordSecret" . }}
+    - {name: QUORATE_PASSWORD_FILE, value: /operator/operator.password}
+    {{- end }}
     # The verification loads the backup, which takes as much memory as in a server.
     {{- include "quorate.containerSettings" . | nindent 4 }}
     volumeMounts:
@@ -27,11 +30,17 @@ spec:
     {{- if .Values.tls.enabled }}
     {{- include "quorate.clientMounts" . | nindent 4 }}
     {{- end }}
+    {{- if include "quorate.passwordSecret" . }}
+    - {name: operator, mountPath: /operator, readOnly: true}
+    {{- end }}
   volumes:
   - name: backups
     persistentVolumeClaim: {claimName: {{ $name }}-backups}
   {{- if .Values.tls.enabled }}
-  {{- include "quorate.clientVolumes" . | nindent 2 }}
+  {{- include "quorate.clientVolumes" (dict "Values" .Values "Release" .Release "isBackup" true) | nindent 2 }}
+  {{- end }}
+  {{- with include "quorate.passwordSecret" . }}
+  {{- include "quorate.passwordVolume" . | nindent 2 }}
   {{- end }}
 {{- end }}
 
@@ -43,11 +52,20 @@ kind: PersistentVolumeClaim
 {{ include "quorate.metadata" (list . (printf "%s-backups" $name) nil (dict "helm.sh/resource-policy" "keep")) }}
 spec:
   {{- include "quorate.claim" .Values.backups.storage | nindent 2 }}
-{{- if .Values.backups.ownAccount }}
 ---
 apiVersion: v1
 kind: ServiceAccount
 {{ include "quorate.metadata" (list . (include "quorate.backupName" .) nil nil) }}
+{{- $secret := include "quorate.passwordSecret" . }}
+{{- if and $secret (not .Values.backups.passwordSecret) }}
+{{- $installed := lookup "v1" "Secret" .Release.Namespace $secret }}
+---
+# An upgrade keeps the password, because the servers read it only at their start.
+apiVersion: v1
+kind: Secret
+{{ include "quorate.metadata" (list . $secret nil nil) }}
+data:
+  operator.password: {{ dig "data" "operator.password" (printf "operator:%s\n" (randAlphaNum 32) | b64enc) $installed }}
 {{- end }}
 ---
 apiVersion: batch/v1

@@ -1,5 +1,9 @@
 {{- if and .Values.tokens.enabled (not .Values.tls.enabled) }}
 {{- fail "tokens.enabled needs tls.enabled: without TLS, others in the network can read tokens" }}
+{{- else if and .Values.tls.enabled .Values.insecure }}
+{{- fail "tls.enabled and insecure exclude each other: set one of them to false" }}
+{{- else if not (or .Values.tls.enabled .Values.insecure) }}
+{{- fail "choose how the servers are protected: set tls.enabled=true, which needs certificates, or insecure=true, which lets every pod that reaches them read and change the data. A release that runs without TLS needs insecure=true" }}
 {{- end -}}
 # The files in /chart of each server.
 apiVersion: v1
@@ -20,11 +24,11 @@ data:
     keys_token_file = "/var/run/secrets/kubernetes.io/serviceaccount/token"
     scopes = []
 
-    # The pods of this chart change the members, and take backups.
+    # The pods of servers change the members. A restore uses their account, too.
     [[grant]]
     to = "jwt:k8s/system:serviceaccount:{{ .Release.Namespace }}:{{ include "quorate.name" . }}"
     scopes = ["cluster:read", "cluster:admin"]
-    {{- if and .Values.backups.enabled .Values.backups.ownAccount }}
+    {{- if .Values.backups.enabled }}
 
     [[grant]]
     to = "jwt:k8s/system:serviceaccount:{{ .Release.Namespace }}:{{ include "quorate.backupName" . }}"

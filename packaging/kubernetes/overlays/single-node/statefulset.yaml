@@ -1,9 +1,9 @@
-# Generated from the chart by packaging/helm/write-manifests.
+# Generated from the chart by packaging/helm/write-manifests, with the values insecure=true,separateNodes=false.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    quorate/pod-checksum: 9077438ade5ac026
+    quorate/pod-checksum: 20c4622222d1c9fe
   labels:
     app.kubernetes.io/name: quorate
   name: quorate

@@ -1,9 +1,9 @@
-# Generated from the chart by packaging/helm/write-manifests.
+# Generated from the chart by packaging/helm/write-manifests, with the values tls.enabled=true.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    quorate/pod-checksum: 4078e0f122cb679c
+    quorate/pod-checksum: 3c89cf101c996c92
   labels:
     app.kubernetes.io/name: quorate
   name: quorate
