@@ -67,8 +67,8 @@ func (z *znodes) Access(ctx context.Context, path string, options ...ReadOption)
 // ACLOption is an option of [Client.Create], and of [Client.Set] with [Upsert].
 type ACLOption struct{ acl ACL }
 
-// WithACL sets the ACL of a new znode. Default: the parent's ACL in a protected subtree, and elsewhere all
-// permissions for all callers.
+// WithACL sets the ACL of a new znode. Default: the parent's ACL if the parent is private or in a protected subtree,
+// and otherwise all permissions for all callers.
 func WithACL(acl ACL) ACLOption { return ACLOption{acl} }
 
 func (o ACLOption) applyToCreate(r *quoratepb.CreateRequest) { r.Acl = o.acl.message() }

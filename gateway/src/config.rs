@@ -10,6 +10,7 @@ use quorate_net::subscribers::Subscribers;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
+use crate::auth_file::AuthFile;
 use crate::metrics::Metrics;
 use crate::metrics::exposition::Exposition;
 use crate::serve::handshake::Handshake;
@@ -28,6 +29,8 @@ pub struct Config {
     ///
     /// By default, the gateway ignores tokens, and all callers have its identities.
     pub passes_tokens: bool,
+    /// With `passes_tokens`: whether the servers have to have an auth file. Default: yes.
+    pub auth_file: AuthFile,
     /// Send the name and the password of a caller with that caller's calls. They prove an identity of the scheme
     /// `digest` to ACLs. The gateway's client must be able to send passwords to all servers: see
     /// [`quorate_client::Builder::password`].
@@ -111,12 +114,20 @@ pub struct Config {
     pub shutdown: CancellationToken,
 }
 
+impl Config {
+    /// Whether the gateway passes tokens on to servers that verify them.
+    pub(crate) fn uses_tokens(&self) -> bool {
+        self.passes_tokens && self.auth_file.is_present()
+    }
+}
+
 impl Default for Config {
     fn default() -> Config {
         Config {
             origins: Origins::loopback(),
             cors_origins: Vec::new(),
             passes_tokens: false,
+            auth_file: AuthFile::Required,
             passes_passwords: false,
             is_read_only: false,
             has_console: true,

@@ -19,6 +19,7 @@ use quorate_net::memory::{Category, Charge, PROCESS};
 use quorate_net::subscribers::Subscriber;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+use crate::auth_file::AuthFile;
 use crate::caller::authorization::Authorization;
 use crate::caller::chosen_tenant;
 use crate::caller::clients::CallerClients;
@@ -89,6 +90,10 @@ impl Gateway {
             servers = servers.receive_limiter(Arc::new(ReceiveLimiter::new(&config.flow)));
         }
         let client = servers.build();
+        if matches!(config.auth_file, AuthFile::Optional(_)) {
+            let fresh = config.auth_file.clone().keep_fresh(client.clone());
+            tokio::spawn(config.shutdown.clone().run_until_cancelled_owned(fresh));
+        }
         let state = GatewayState {
             caller_clients: (config.passes_tokens || config.passes_passwords)
                 .then(|| CallerClients::new(client.clone())),
@@ -141,11 +146,14 @@ impl Gateway {
     /// if the caller has too many requests in progress.
     pub(crate) fn for_caller(&self, headers: &HeaderMap) -> Result<Option<(Gateway, CallerPermit)>, Problem> {
         let config = &self.state.config;
-        if !config.passes_tokens {
+        // The servers may have got an auth file a moment ago, so a token is passed on in any case, if that is safe.
+        let has_token = || matches!(Authorization::read(headers, false), Ok(Some(_)));
+        let reads_tokens = config.uses_tokens() || config.passes_tokens && config.passes_passwords && has_token();
+        if !reads_tokens {
             chosen_tenant::reject(headers)?;
         }
         let Some(clients) = &self.state.caller_clients else { return Ok(None) };
-        let (authorization, tenant) = if config.passes_tokens {
+        let (authorization, tenant) = if reads_tokens {
             (Authorization::read(headers, config.passes_passwords)?, chosen_tenant::read(headers)?)
         } else {
             // Other credentials may be for a proxy in front of the gateway.
@@ -156,7 +164,7 @@ impl Gateway {
         let token = authorization.filter(|authorization| matches!(authorization, Authorization::Token(_)));
         let key = token.map(Authorization::key);
         // Without tokens, this one caller has no limit: a proxy may send all requests with the same password.
-        let free = if config.passes_tokens { self.state.request_permits.available_permits() } else { usize::MAX };
+        let free = if config.uses_tokens() { self.state.request_permits.available_permits() } else { usize::MAX };
         let permit = self.state.caller_permits.acquire(key.as_deref(), tenant, free).ok_or_else(|| {
             let quota = config.requests_max.div_ceil(2);
             let limit = Limit { name: "caller-requests", quota, unit: "concurrent-requests" };

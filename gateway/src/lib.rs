@@ -6,6 +6,7 @@
 
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
+mod auth_file;
 mod caller;
 mod condition;
 mod config;
@@ -49,6 +50,7 @@ use crate::routes::{
     revocations, search, sessions, sizes, snapshot, stats, tenants, tree, watch, who_am_i, znodes,
 };
 
+pub use crate::auth_file::AuthFile;
 pub use crate::config::{Config, Origins};
 pub use crate::metrics::Metrics;
 pub use crate::metrics::exposition::Exposition;
@@ -138,7 +140,7 @@ fn api_without_metrics() -> OpenApiRouter<Arc<Gateway>> {
         .routes(routes!(tenants::get, tenants::put, tenants::delete))
         .routes(routes!(tenants::get_own))
         .routes(routes!(revocations::post_for_tenant))
-        .routes(routes!(revocations::post))
+        .routes(routes!(revocations::list, revocations::post))
         .routes(routes!(who_am_i::get))
         .routes(routes!(gateway_info::get))
         .routes(routes!(operations::livez))

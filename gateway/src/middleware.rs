@@ -351,7 +351,7 @@ impl InFlightRequest {
     /// Returns the header of the newest reply that the gateway has received. `None` if the gateway passes tokens on,
     /// because the reply may belong to a caller with other rights.
     fn newest_header(&self) -> Option<Header> {
-        if self.gateway.config.passes_tokens { None } else { self.gateway.client.last_header() }
+        if self.gateway.config.uses_tokens() { None } else { self.gateway.client.last_header() }
     }
 
     /// Adds the newest zxid to a response without one, and renders a problem.
@@ -377,7 +377,7 @@ impl InFlightRequest {
                     zxid: self.newest_header().map(|header| Hex(header.zxid)),
                     is_idempotent: self.is_idempotent,
                     has_token: matches!(sent, Some(Authorization::Token(_))),
-                    uses_tokens: self.gateway.config.passes_tokens,
+                    uses_tokens: self.gateway.config.uses_tokens(),
                     format: self.problem_format,
                 };
                 problem.render(&context, response);
@@ -432,7 +432,7 @@ impl InFlightRequest {
             );
         }
         let headers = response.headers_mut();
-        let depends_on_caller = self.gateway.config.passes_tokens || self.authorization.is_some();
+        let depends_on_caller = self.gateway.config.uses_tokens() || self.authorization.is_some();
         if depends_on_caller && self.uri.path().starts_with(API_PREFIX) {
             restrict_caching(headers);
         }

@@ -158,8 +158,8 @@ pub(crate) struct SentEnvelope {
     /// Encoding of `data`.
     #[serde(default)]
     encoding: Encoding,
-    /// ACL of a new znode. Default: the parent's ACL in a protected subtree, and elsewhere all permissions for all
-    /// callers.
+    /// ACL of a new znode. Default: the parent's ACL if the parent is private or in a protected subtree, and otherwise
+    /// all permissions for all callers.
     acl: Option<Vec<AclEntryDocument>>,
     /// If present, it must equal the path in the URL.
     #[schema(example = "/app/config")]

@@ -1,7 +1,6 @@
 //! `quorate backup`, `restore`, `recover`, `set-aside`, `snapshot`, `export-zookeeper`, and `export` without a server.
 //! These commands handle files with the server's own code, so they are here and not in `quorate-cli`.
 
-mod acl_changes;
 mod backup;
 mod export_zookeeper;
 mod inspect;

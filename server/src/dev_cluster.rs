@@ -6,15 +6,17 @@ mod security;
 mod status_table;
 
 use std::ffi::OsString;
-use std::fs;
+use std::fs::{self, DirBuilder};
 use std::io::{self, IsTerminal, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail, ensure};
 use clap::Args;
+use quorate_auth::operator_password;
 use quorate_cli::print_message;
 use quorate_server::config::PrintAddresses;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -148,6 +150,9 @@ fn start(options: &Options) -> anyhow::Result<(Vec<Member>, Option<Rc<Security>>
     let mut server_options: Vec<OsString> = ["--member", &list, "--cluster-name", &name].map(OsString::from).into();
     let security = set_up_security(options)?.map(Rc::new);
     server_options.extend(security.iter().flat_map(|security| security.server_options()));
+    if security.is_none() {
+        share_operator_password(dir, count).context("cannot write the operator's password")?;
+    }
     server_options.extend(options.serve.iter().map(OsString::from));
     let start = |(index, ports): (usize, &Ports)| {
         let id = u8::try_from(index + 1).context("too many servers")?;
@@ -155,6 +160,17 @@ fn start(options: &Options) -> anyhow::Result<(Vec<Member>, Option<Rc<Security>>
     };
     let members = ports.iter().enumerate().map(start).collect::<anyhow::Result<_>>()?;
     Ok((members, security))
+}
+
+/// Gives all servers the password in `dir`, so that it does not matter which of them a command reaches.
+fn share_operator_password(dir: &Path, count: u8) -> io::Result<()> {
+    let password = operator_password::read_or_create(&operator_password::path_in(dir))?;
+    for id in 1..=count {
+        let data_dir = dir.join(id.to_string());
+        DirBuilder::new().recursive(true).mode(0o700).create(&data_dir)?;
+        operator_password::write(&operator_password::path_in(&data_dir), &password)?;
+    }
+    Ok(())
 }
 
 /// Returns `None` without `--secure`.

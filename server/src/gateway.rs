@@ -13,7 +13,7 @@ use clap::Args;
 use prometheus_client::encoding::text;
 use prometheus_client::registry::Registry;
 use quorate_client::Builder;
-use quorate_gateway::{Exposition, Handshake, Origins, Placement, Routers};
+use quorate_gateway::{AuthFile, Exposition, Handshake, Origins, Placement, Routers};
 use quorate_net::connections::descriptors::Descriptors;
 use quorate_net::connections::{listener, time_shared};
 use quorate_net::flow::DEAD_AFTER;
@@ -65,10 +65,14 @@ pub(crate) struct Options {
     #[arg(long, env = "QUORATE_TLS_CLIENT_AUTH", value_enum, value_name = "MODE")]
     tls_client_auth: Option<ClientAuth>,
 
-    /// Pass the bearer tokens of clients on to the servers, which need an auth file. Without this option, all clients
-    /// have the identities of the gateway
+    /// Serve only while the servers have an auth file, and so verify the tokens of clients. With TLS, the gateway may
+    /// then listen beyond loopback
     #[arg(long, env = "QUORATE_TOKENS")]
     tokens: bool,
+
+    /// Give every client the identities and scopes of the gateway, and ignore the clients' tokens
+    #[arg(long, env = "QUORATE_LEND_IDENTITY", conflicts_with = "tokens")]
+    lend_identity: bool,
 
     /// Allow unauthenticated clients on a non-loopback address, and send tokens without TLS
     #[arg(long, env = "QUORATE_INSECURE")]
@@ -159,7 +163,7 @@ pub(crate) async fn run(options: Options, client: quorate_cli::Global) -> anyhow
     let listener = listener::bind(address).and_then(listener::listen).with_context(cannot_listen)?;
     let http = listener.local_addr().with_context(cannot_listen)?;
     if client.token_file.is_some() {
-        tracing::warn!("QUORATE_TOKEN_FILE has no effect on a gateway: --tokens passes on the tokens of its clients");
+        tracing::warn!("QUORATE_TOKEN_FILE has no effect on a gateway, which passes on the tokens of its clients");
     }
     let Options { subscribers_max, connections_max, watch_age_max_ms, .. } = options;
     let capacity = CapacitySettings { process_memory_limit: None, subscribers_max, connections_max, watch_age_max_ms };
@@ -226,7 +230,11 @@ fn check_servers(options: &Options, client: &quorate_cli::Global) -> Result<(), 
 fn servers_client(options: &Options, client: &quorate_cli::Global) -> Builder {
     // The builder leaves out the operator's own token, which must not give its rights to the gateway's clients.
     let builder = client.builder();
-    let builder = if options.tokens { builder.forwards_tokens() } else { builder };
+    let builder = match (options.tokens, options.lend_identity) {
+        (true, _) => builder.forwards_tokens(),
+        (false, true) => builder,
+        (false, false) => builder.forwards_to_any_server(),
+    };
     if options.insecure { builder.allow_token_without_tls() } else { builder }
 }
 
@@ -283,7 +291,8 @@ fn gateway_config(
     Ok(quorate_gateway::Config {
         origins: if allow_remote { Origins::Any } else { Origins::Only { hosts } },
         cors_origins: config::cors_origins(options.cors_origins.clone())?,
-        passes_tokens: options.tokens,
+        passes_tokens: !options.lend_identity,
+        auth_file: if options.tokens || options.lend_identity { AuthFile::Required } else { AuthFile::optional() },
         // A request can have a password that only a proxy in front of the gateway needs. Without TLS to the servers,
         // others on the network could read that password.
         passes_passwords: options.insecure || client.builder().addresses_without_tls().is_empty(),

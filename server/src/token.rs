@@ -1,5 +1,5 @@
 //! `quorate token`: keys and tokens for servers with an auth file. These commands use the server's code; only `revoke`
-//! needs a server.
+//! and `revocations` need a server.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, IsTerminal, Read};
@@ -11,7 +11,7 @@ use std::time::Duration;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 use quorate_auth::{self as auth, Authenticator, TokenContent, TokenRequest, VerificationBudget, VerifiedToken};
-use quorate_cli::{Failure, Global, Printer, print_message, rfc3339, with_exit_codes};
+use quorate_cli::{Failure, Global, Printer, RevocationDocument, escape_line, print_message, rfc3339, with_exit_codes};
 use quorate_client::Client;
 use quorate_server::config::LogFormat;
 use serde::Serialize;
@@ -54,12 +54,18 @@ Examples:
 
 const REVOKE_EXAMPLES: &str = "\
 Examples:
+  quorate token revoke --leaked < me.token   this token, and its caller's others
   quorate token revoke --subject local/me    all tokens of this caller
   quorate token revoke --tenant shop         all tokens of this tenant
   quorate token revoke --tenant shop --subject local/me
 
 The servers refuse tokens that were issued until now, and end the streams that
 depend on them. Tokens that are issued later are accepted.";
+
+const REVOCATIONS_EXAMPLES: &str = "\
+Examples:
+  quorate token revocations
+  quorate token revocations --output json";
 
 /// Maximum bytes of standard input. Longer texts are no tokens.
 const INPUT_BYTES_MAX: u64 = 64 * 1024;
@@ -85,6 +91,9 @@ pub(crate) enum Token {
     /// Revoke the current tokens of a caller or a tenant
     #[command(after_help = REVOKE_EXAMPLES, after_long_help = with_exit_codes(REVOKE_EXAMPLES))]
     Revoke(Revoke),
+    /// List the revocations in force
+    #[command(after_help = REVOCATIONS_EXAMPLES, after_long_help = with_exit_codes(REVOCATIONS_EXAMPLES))]
+    Revocations,
 }
 
 #[derive(Args, Debug)]
@@ -149,6 +158,10 @@ pub(crate) struct Revoke {
     /// Revoke only tokens of this caller, as in ACL entries with the scheme `jwt`
     #[arg(long, value_name = "ISSUER/SUBJECT", value_parser = NonEmptyStringValueParser::new())]
     subject: Option<String>,
+
+    /// Revoke the token on standard input, and the other tokens of its caller
+    #[arg(long, conflicts_with_all = ["tenant", "subject"])]
+    leaked: bool,
 }
 
 #[derive(Serialize)]
@@ -217,6 +230,11 @@ struct RevokedDocument {
     subject: Option<String>,
 }
 
+#[derive(Serialize)]
+struct RevocationsDocument {
+    revocations: Vec<RevocationDocument>,
+}
+
 /// Runs the command and prints its result or error.
 pub(crate) async fn run(Command::Token(command): Command, global: Global) -> ExitCode {
     // In these commands, --tenant names the tenant of the tokens, not that of the caller.
@@ -226,6 +244,7 @@ pub(crate) async fn run(Command::Token(command): Command, global: Global) -> Exi
         Token::Mint(mint) => mint.run(printer).await,
         Token::Inspect(inspect) => inspect.run(&global, printer).await,
         Token::Revoke(revoke) => revoke.run(client, printer).await,
+        Token::Revocations => list_revocations(client, printer).await,
     })
     .await
 }
@@ -296,7 +315,17 @@ impl Inspect {
 
 impl Revoke {
     async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
-        let Revoke { tenant, subject } = self;
+        let revoked = if self.leaked { revoke_leaked(client).await? } else { self.revoke_selected(client).await? };
+        if printer.is_json() {
+            return printer.json(&revoked);
+        }
+        let of_subject = revoked.subject.map(|subject| format!(" of {}", escape_line(&subject))).unwrap_or_default();
+        print_message(format_args!("revoked: the servers refuse tokens{of_subject} that were issued until now"));
+        Ok(())
+    }
+
+    async fn revoke_selected(self, client: &Client) -> Result<RevokedDocument, Failure> {
+        let Revoke { tenant, subject, .. } = self;
         let mut call = client.revoke_tokens();
         if let Some(tenant) = &tenant {
             call = call.tenant(tenant);
@@ -305,12 +334,44 @@ impl Revoke {
             call = call.subject(subject);
         }
         call.await?;
-        if printer.is_json() {
-            return printer.json(&RevokedDocument { tenant, subject });
-        }
-        print_message("revoked: the servers refuse tokens that were issued until now");
-        Ok(())
+        Ok(RevokedDocument { tenant, subject })
     }
+}
+
+/// The token comes from standard input, because other users of the host can see arguments.
+async fn revoke_leaked(client: &Client) -> Result<RevokedDocument, Failure> {
+    if io::stdin().is_terminal() {
+        print_message("Paste the leaked token, and press Enter and Ctrl-D.");
+    }
+    let subject = client.revoke_leaked_token(read_all_input()?).await?;
+    Ok(RevokedDocument { tenant: None, subject: Some(subject) })
+}
+
+async fn list_revocations(client: &Client, printer: &mut Printer) -> Result<(), Failure> {
+    let mut revocations = Vec::new();
+    let mut next = Some(String::new());
+    while let Some(after) = next {
+        let page = client.revocations(after).await?;
+        revocations.extend(page.revocations.into_iter().map(RevocationDocument::from));
+        next = page.next;
+    }
+    if printer.is_json() {
+        return printer.json(&RevocationsDocument { revocations });
+    }
+    if revocations.is_empty() {
+        print_message("no tokens are revoked");
+    }
+    for RevocationDocument { tenant, subject, issued_until } in revocations {
+        let subject = subject.unwrap_or_else(|| "all callers".to_owned());
+        let tenant = tenant.map(|name| format!(" in tenant {name}")).unwrap_or_default();
+        printer.line(&format!("issued until {issued_until}  {subject}{tenant}"))?;
+    }
+    Ok(())
+}
+
+fn read_all_input() -> Result<String, Failure> {
+    let text = quorate_text::to_string(io::stdin().lock().take(INPUT_BYTES_MAX));
+    Ok(text.map_err(|error| Failure::io("cannot read standard input", &error))?.trim().to_owned())
 }
 
 /// The time within which all lines of a pasted text arrive.
@@ -318,15 +379,12 @@ const PASTE_TIME: Duration = Duration::from_millis(100);
 
 /// Reads the token from standard input. At a terminal, an empty line stands for the user's own token.
 fn read_token(global: &Global) -> Result<String, Failure> {
-    let input = io::stdin().lock();
-    let failure = |error| Failure::io("cannot read standard input", &error);
-    if !input.is_terminal() {
-        let text = quorate_text::to_string(input.take(INPUT_BYTES_MAX)).map_err(failure)?;
-        return Ok(text.trim().to_owned());
+    if !io::stdin().is_terminal() {
+        return read_all_input();
     }
     print_message("Paste a token and press Enter, or only press Enter for your own token.");
-    for line in input.lines() {
-        let line = line.map_err(failure)?;
+    for line in io::stdin().lock().lines() {
+        let line = line.map_err(|error| Failure::io("cannot read standard input", &error))?;
         if !line.trim().is_empty() {
             return Ok(line.trim().to_owned());
         }

@@ -16,7 +16,7 @@ mod one_holder;
 mod partial_partitions;
 mod partitions;
 mod recoveries;
-mod restore;
+pub(crate) mod restore;
 mod sessions;
 mod slow_disks;
 mod slow_links;

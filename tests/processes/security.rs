@@ -3,5 +3,6 @@
 pub(crate) mod auth_files;
 mod certificates;
 mod init;
+mod operators;
 mod tls;
 pub(crate) mod tokens;

@@ -28,7 +28,7 @@ const IMPORTS: &[(&str, &str)] = &[
     ("auth", "net types tree storage kerberos sync text"),
     ("peers", "net types zab storage replica proto sync"),
     ("runtime", "net auth peers types zab tree storage replica proto sync"),
-    ("grpc", "runtime net auth types tree storage replica proto sync"),
+    ("grpc", "runtime net auth types tree storage replica proto sync text"),
     ("takeover", "runtime net auth peers types jute tree replica sync"),
     ("zookeeper", "takeover runtime net auth peers types jute tree storage replica proto sync"),
     ("server", "grpc zookeeper takeover runtime net auth peers types jute zab storage replica proto text"),

@@ -149,9 +149,7 @@ test("a subtree is protected in one step, and a new child says who will have acc
     await dialog(page).getByLabel(/^Name/).fill(name);
     await shows(dialog(page), text);
   }
-  await newChild("way/mine", "All callers will be able to read and change /p/way, although /p is private");
-  await button(page, "Give it the ACL of the parent").click();
-  await shows(dialog(page), `It gets the ACL ${ALICE}`);
+  await newChild("way/mine", `It gets the ACL ${ALICE}`);
   await confirm(page, "Create");
   const mine = { "/p/way": ALICE, "/p/way/mine": ALICE };
   assert.deepEqual(await aclsOf(root, "/p"), { "/p": ALICE, "/p/old": OPEN, ...mine });
@@ -272,6 +270,11 @@ test("copies and imports inherit in a protected subtree, and keep what was opene
   await button(page, "Copy").click();
   await page.getByLabel(/^New path/).fill("/private/copy");
   await shows(page, "All callers will be able to read and change /private/copy and 1 more znode");
+  await confirm(page, "Copy 3 znodes");
+  const unchanged = { "/private/copy": OPEN, "/private/copy/ro": READER, "/private/copy/ro/x": OPEN };
+  assert.deepEqual(await aclsOf(root, "/private/copy"), unchanged);
+  await visit("/src");
+  await button(page, "Copy").click();
   await page.getByLabel(/^New path/).fill("/p/copy");
   await shows(page, "the ACL of the parent replaces the open one of 2 znodes");
   await confirm(page, "Copy 3 znodes");

@@ -231,9 +231,12 @@ fn advice(error: &Error) -> Option<&'static str> {
         Reason::NoAuth if error.message().contains("the scope ") => {
             "use a token with this scope, or a grant in the servers' auth file; `quorate whoami` shows your scopes"
         }
+        Reason::NoAuth if error.message().contains("operator's password") => {
+            "each server has a password of its own, so name only that server in --server"
+        }
         Reason::NoAuth if error.message().ends_with(" ADMIN") => {
             "`quorate whoami` shows your identities. The super user can change any ACL: use --password-file with the \
-             password of the server's zookeeper_super_digest, or a token with the scope super"
+             file operator.password in the server's data directory, or a token with the scope super"
         }
         Reason::NoAuth => "`getAcl` shows the ACL; clients with the permission ADMIN can change it",
         Reason::AuthFailed if error.reason_name() == "TOKEN_EXPIRED" => {

@@ -1,4 +1,4 @@
-//! Tells the creator of a znode that it is open to all, although it is below a private one.
+//! Tells whoever copies a znode that it is open to all, although it is below a private one.
 
 use std::collections::HashSet;
 use std::iter::successors;
@@ -18,12 +18,8 @@ const CHECKED_MAX: usize = 256;
 /// The znode exists already, so the command does not wait long for a warning.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Prints a warning if all callers may read or change the znode, but not read one of its ancestors.
-pub(crate) async fn warn_if_open(client: &Client, path: &str) {
-    warn_if_any_open(client, [path].into_iter()).await;
-}
-
-/// Prints one warning for many znodes. Siblings are taken to be alike, so only one of them is checked.
+/// Warns if all callers may read or change one of these znodes, but not read one of its ancestors.
+/// Siblings are taken to be alike, so only one of them is checked.
 pub(crate) async fn warn_if_any_open(client: &Client, paths: impl Iterator<Item = &str>) {
     let mut parents = HashSet::new();
     let paths: Vec<&str> = paths.filter(|path| parents.insert(parent_of(path))).take(CHECKED_MAX).collect();

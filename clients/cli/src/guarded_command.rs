@@ -33,7 +33,6 @@ pub(crate) use self::supervisor::exit_code;
 use crate::document::hex;
 use crate::duration;
 use crate::exit::Failure;
-use crate::exposure::warn_if_open;
 use crate::printer::Printer;
 use crate::report::print_message;
 use crate::signals::{self, Signals};
@@ -201,15 +200,10 @@ impl GuardedCommand {
         signals: &mut Signals,
         printer: &mut Printer,
     ) -> Result<Outcome, Failure> {
-        let held = async {
-            match self.command.is_empty() {
-                true => hold(what, &guard, signals, printer).await,
-                false => self.run(what, &guard, session, signals).await,
-            }
-        };
-        // The command does not wait for the warning, because the lock could be lost meanwhile.
-        let fence = guard.fence();
-        tokio::join!(held, warn_if_open(session, fence.path())).0
+        match self.command.is_empty() {
+            true => hold(what, &guard, signals, printer).await,
+            false => self.run(what, &guard, session, signals).await,
+        }
     }
 
     async fn run(

@@ -57,7 +57,7 @@ pub use self::shell::editor::{Complete, Editor, Input, MessagePrinter};
 pub use self::signals::{Signals, die_if_interrupted, ignores_hangup};
 pub use self::state::{OfflineState, Znodes};
 pub use self::text::{escape_line, escape_lines};
-pub use quorate_json::{AuthorDocument, parse_rfc3339};
+pub use quorate_json::{AuthorDocument, RevocationDocument, parse_rfc3339};
 
 /// Formats milliseconds since the Unix epoch as `2026-11-21T09:08:35.120Z`.
 pub fn rfc3339(milliseconds: i64) -> String {

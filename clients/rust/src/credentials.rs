@@ -26,6 +26,8 @@ pub(crate) struct Credentials {
     tenant: Option<Result<HeaderValue, Error>>,
     /// See [`crate::Builder::forwards_tokens`].
     pub(crate) is_forwarding: bool,
+    /// While forwarding: see [`crate::Builder::forwards_to_any_server`].
+    pub(crate) accepts_any_server: bool,
     /// While forwarding: the address that last sent these credentials. Callers share a stream, and if the servers refuse
     /// that, they read none of the addresses in its requests.
     pub(crate) last_sender: Arc<Mutex<Option<IpAddr>>>,
@@ -69,7 +71,7 @@ impl Credentials {
     /// Whether all calls need servers that read tokens. Other servers also ignore the chosen tenant, so calls would use
     /// znodes outside of the tenant.
     pub(crate) fn need_token_support(&self) -> bool {
-        self.is_forwarding || self.tenant.is_some()
+        self.is_forwarding && !self.accepts_any_server || self.tenant.is_some()
     }
 
     /// Returns the name of the chosen tenant.

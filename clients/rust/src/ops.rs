@@ -24,8 +24,8 @@ mod write;
 
 pub use self::call::{Call, Operation};
 pub use self::cluster::{
-    ClusterCall, GetCaller, GetDigest, GetIdentities, GetMembers, GetQuotaEnforcement, GetStatus, ListProviders,
-    Reconfigure, StatusDetails, TransferLeadership,
+    ClusterCall, GetCaller, GetDigest, GetIdentities, GetMembers, GetQuotaEnforcement, GetStatus, HasAuthFile,
+    ListProviders, Reconfigure, StatusDetails, TransferLeadership,
 };
 pub use self::explanation::ExplainAccess;
 pub use self::history::{History, HistoryPages, ListChanges, NeededChanges};
@@ -44,6 +44,9 @@ pub use self::size::{ChildSize, GetSize, Size, SubtreeSize};
 pub use self::snapshot::{Snapshot, TakeSnapshot};
 pub use self::status::Status;
 pub use self::streamed::LogProgress;
-pub use self::tenant::{CreateTenant, DeleteTenant, GetTenant, ListTenants, RevokeTokens, TenantCall, UpdateTenant};
+pub use self::tenant::{
+    CreateTenant, DeleteTenant, GetTenant, ListRevocations, ListTenants, RevocationPage, RevokeLeakedToken,
+    RevokeTokens, TenantCall, UpdateTenant,
+};
 pub use self::tree::{PointInTime, StreamTree, Tree};
 pub use self::write::{Check, Create, Delete, Multi, MultiOperation, SetAcl, SetData};

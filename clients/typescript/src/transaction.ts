@@ -13,7 +13,7 @@ export interface CreateProperties {
   mode?: CreateMode;
   /** Time to live of a znode of the kind `ttl`. */
   ttlMs?: number;
-  /** Default: the parent's ACL in a protected subtree, and elsewhere all permissions for all callers. */
+  /** Default: the parent's ACL if the parent is private or in a protected subtree, and otherwise the open ACL. */
   acl?: readonly AclEntry[];
 }
 

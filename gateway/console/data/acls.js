@@ -12,6 +12,9 @@ export const PROTECTED = { scheme: "subtree", id: "protected", perms: "" };
 /** Beside `PROTECTED`, this tells the servers to leave the descendants alone. It is not stored. */
 export const UNCHANGED = { scheme: "subtree", id: "unchanged", perms: "" };
 
+/** In a create: open, also below a private znode, but the parent's ACL in a protected subtree. */
+export const OPEN_UNLESS_PROTECTED = [...OPEN, { scheme: "subtree", id: "inherit", perms: "cdrwa" }];
+
 /** @param {Entries | undefined} acl */
 export const isOpen = (acl) => !acl || (acl.length === 1 && acl[0]?.scheme === "world" && acl[0].perms.length === 5);
 

@@ -30,7 +30,7 @@ pub(crate) fn reject(headers: &HeaderMap) -> Result<(), Problem> {
         return Ok(());
     }
     let detail = "this gateway ignores tokens, so it supports no Quorate-Tenant: start the servers with an auth file; \
-                  if this is a separate gateway, also start it with --tokens";
+                  if this is a separate gateway, also start it without --lend-identity";
     Err(Problem::new(Reason::Unimplemented, detail))
 }
 

@@ -69,11 +69,6 @@ pub(crate) struct ClusterDocument<'a> {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     cut_links: Vec<CutLinkDocument>,
-    /// The issuers that have got a `tenant_claim` since the server's start, and have no `tenant_required`. Until its next
-    /// start, the server accepts their tokens without a tenant. Missing if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[schema(required = false, example = json!(["corp"]))]
-    new_tenant_claims: Vec<String>,
     /// Whether the leader rejects writes that exceed hard limits of quotas, which depends on its settings. Missing if
     /// the server knows no leader, or follows a server of the first release.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -148,7 +143,6 @@ impl<'a> ClusterDocument<'a> {
             members: status.members.iter().map(MemberDocument::from).collect(),
             awaited_ids: &status.awaited_ids,
             cut_links: details.cut_links.iter().map(CutLinkDocument::from).collect(),
-            new_tenant_claims: details.new_tenant_claims.clone(),
             enforces_quotas: details.enforces_quotas,
         }
     }

@@ -15,6 +15,9 @@ use crate::header::NO_STORE;
 use crate::problem::{Problem, ProblemDocument};
 use crate::representation::JSON_TYPE;
 
+/// The console needs this document also while no server answers.
+const REFRESH_TIMEOUT: Duration = Duration::from_millis(500);
+
 /// The gateway's settings that concern its callers.
 #[derive(Serialize, ToSchema)]
 #[schema(as = GatewayInfo)]
@@ -81,11 +84,12 @@ pub(crate) struct ProviderDocument {
     ),
 )]
 pub(crate) async fn get(State(gateway): State<Arc<Gateway>>) -> Result<Response, Problem> {
+    gateway.config.auth_file.refresh(&gateway.client, REFRESH_TIMEOUT).await;
     let providers = providers(&gateway, gateway.config.request_timeout).await?;
     let document = GatewayDocument {
         version: env!("CARGO_PKG_VERSION"),
         read_only: gateway.config.is_read_only,
-        tokens: gateway.config.passes_tokens,
+        tokens: gateway.config.uses_tokens(),
         providers: providers.into_iter().map(ProviderDocument::from).collect(),
     };
     Ok(([(CONTENT_TYPE, JSON_TYPE), (CACHE_CONTROL, NO_STORE)], super::to_json(&document)).into_response())
@@ -93,7 +97,7 @@ pub(crate) async fn get(State(gateway): State<Arc<Gateway>>) -> Result<Response,
 
 /// Asks a server where people can sign in.
 pub(crate) async fn providers(gateway: &Gateway, timeout: Duration) -> Result<Vec<proto::Provider>, Error> {
-    if !gateway.config.passes_tokens {
+    if !gateway.config.uses_tokens() {
         return Ok(Vec::new());
     }
     match gateway.client.providers().timeout(timeout).await {

@@ -46,7 +46,7 @@ pub(crate) async fn livez() -> Response {
 pub(crate) async fn readyz(State(gateway): State<Arc<Gateway>>) -> Result<Response, Problem> {
     // Probes have no token. In the metrics of the servers, a status request without a token looks like a client that
     // still needs one. Health checks are not counted.
-    if gateway.config.passes_tokens {
+    if gateway.config.uses_tokens() {
         check_health(&gateway).await?;
     } else {
         check_ready(&gateway).await?;

@@ -2,14 +2,15 @@
 
 use axum::extract::Request;
 use axum::response::Response;
-use http::StatusCode;
-use serde::Deserialize;
-use utoipa::ToSchema;
+use http::{StatusCode, Uri};
+use quorate_json::RevocationDocument;
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
 
 use super::{ResponseBuilder, tenants};
 use crate::gateway::ForCaller;
 use crate::problem::{Problem, ProblemDocument};
-use crate::request::body;
+use crate::request::{body, page_token, query};
 
 /// Selects tokens of a tenant.
 #[derive(Debug, Default, Deserialize, ToSchema)]
@@ -20,13 +21,60 @@ pub(crate) struct TenantRevocation {
     subject: Option<String>,
 }
 
-/// Selects the tokens of a subject.
-#[derive(Debug, Deserialize, ToSchema)]
+/// Selects the tokens of a subject, with one of the two fields.
+#[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
+#[schema(example = json!({"subject": "corp/alice"}))]
 pub(crate) struct SubjectRevocation {
     /// The subject of the tokens: `issuer/subject`, as in an ACL entry for `jwt`.
-    #[schema(min_length = 1, example = "corp/alice")]
-    subject: String,
+    #[schema(nullable = false, min_length = 1, example = "corp/alice")]
+    subject: Option<String>,
+    /// A leaked token of the subject. It is refused afterwards, even if the clock of its issuer is ahead.
+    #[schema(nullable = false, min_length = 1, example = "eyJhbGciOi..")]
+    token: Option<String>,
+}
+
+#[derive(Debug, Default, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct ListParameters {
+    /// Start of the page: the `next_page_token` of the previous page.
+    page_token: Option<String>,
+}
+
+/// A page of the revocations in force.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Revocations)]
+pub(crate) struct RevocationsDocument {
+    /// At most 1,000, sorted by tenant and subject.
+    revocations: Vec<RevocationDocument>,
+    /// The `page_token` of the next page; null on the last page.
+    #[schema(required, example = json!(null))]
+    next_page_token: Option<String>,
+}
+
+/// List the revocations.
+///
+/// Needs the scope to revoke tokens. A caller of a tenant gets only the revocations of that tenant.
+#[utoipa::path(
+    get, path = "/v1/revocations", tag = "tenants", operation_id = "listRevocations",
+    params(ListParameters),
+    responses(
+        (status = 200, description = "The revocations", body = RevocationsDocument),
+        (status = "default", description = "Error", body = ProblemDocument<'_>, content_type = "application/problem+json"),
+    ),
+)]
+pub(crate) async fn list(ForCaller(gateway): ForCaller, uri: Uri) -> Result<Response, Problem> {
+    const LIST: &str = "/v1/revocations";
+    let parameters: ListParameters = query::parse(&uri)?;
+    let invalid = || Problem::bad_arguments("invalid page_token: send the next_page_token of a list of revocations");
+    let after = parameters.page_token.map(|token| page_token::decode(LIST, &token).ok_or_else(invalid)).transpose()?;
+    let page = gateway.client.revocations(after.unwrap_or_default()).timeout(gateway.config.request_timeout).await?;
+    let document = RevocationsDocument {
+        revocations: page.revocations.into_iter().map(RevocationDocument::from).collect(),
+        next_page_token: page.next.map(|next| page_token::encode(LIST, &next)),
+    };
+    Ok(ResponseBuilder::at_newest_zxid(&gateway, StatusCode::OK).no_store().json(&document).finish())
 }
 
 /// Revoke the tokens of a tenant.
@@ -75,10 +123,16 @@ pub(crate) async fn post_for_tenant(ForCaller(gateway): ForCaller, request: Requ
 )]
 pub(crate) async fn post(ForCaller(gateway): ForCaller, request: Request) -> Result<Response, Problem> {
     let (parts, body) = request.into_parts();
-    let (SubjectRevocation { subject }, _permit) =
+    let (SubjectRevocation { subject, token }, _permit) =
         body::read_json(&gateway, &parts.headers, body, "the subject").await?;
-    let call = gateway.client.revoke_tokens().subject(validate_subject(subject)?);
-    call.timeout(gateway.config.request_timeout).send().await?;
+    let timeout = gateway.config.request_timeout;
+    match (subject, token) {
+        (Some(subject), None) => {
+            gateway.client.revoke_tokens().subject(validate_subject(subject)?).timeout(timeout).await?
+        }
+        (None, Some(token)) => drop(gateway.client.revoke_leaked_token(token).timeout(timeout).await?),
+        _ => return Err(Problem::bad_arguments("send either `subject` or `token`")),
+    }
     Ok(ResponseBuilder::at_newest_zxid(&gateway, StatusCode::NO_CONTENT).finish())
 }
 

@@ -44,7 +44,7 @@ struct SnapshotFile(Vec<u8>);
 /// The response is a snapshot file with the whole state as of one zxid, while writes continue. It includes everything
 /// that the server behind the gateway had applied when the request arrived. `Quorate-Zxid` has the zxid of the state.
 /// The file has checksums, so a restore detects damage. It contains all znodes regardless of ACLs, so protect it like
-/// the servers' own data. The request needs every permission on `/`. A body that is shorter than `Content-Length` was
+/// the servers' own data. The request is for operators. A body that is shorter than `Content-Length` was
 /// cut off.
 #[utoipa::path(
     get, path = "/v1/cluster/snapshot", tag = "cluster", operation_id = "getSnapshot",
@@ -93,6 +93,10 @@ pub(crate) struct RestoreParameters {
     /// Accept a backup of another ensemble.
     #[serde(default)]
     force_cluster: bool,
+    /// Accept a backup that gives more access to existing znodes than their ACLs do now, or that ends the protection of
+    /// a subtree.
+    #[serde(default)]
+    allow_wider_access: bool,
     /// Replace only the znodes of this tenant, which must be suspended. Default: replace the whole state.
     #[param(min_length = 1, example = "shop")]
     tenant: Option<String>,
@@ -118,6 +122,10 @@ pub(crate) struct RestoredDocument {
     /// The zxid of the state in the backup.
     #[schema(value_type = String, example = "0x100000007", pattern = "^0x[0-9a-f]{1,16}$")]
     backup_zxid: Hex,
+    /// With `allow_wider_access`: a sentence for each subtree whose access has widened. Missing if there is none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false, example = json!(["/billing gets back jwt:corp/bob:r"]))]
+    warnings: Vec<String>,
 }
 
 /// Restore a backup.
@@ -125,7 +133,7 @@ pub(crate) struct RestoredDocument {
 /// Replaces the whole state by the backup, on all servers at the same zxid. All writes since the backup are lost. Every
 /// session ends as if it had expired, and every watch ends. The ensemble keeps its configuration, and its zxids
 /// continue to grow. If the request fails, nothing has changed, unless the problem has `maybe_applied`. The request
-/// needs every permission on `/`.
+/// is for operators with every permission on `/`.
 ///
 /// With `tenant`, only the znodes of this tenant are replaced, and only its sessions end. If such a request fails with
 /// `maybe_applied`, the tenant may have a part of its znodes: restore the backup again.
@@ -139,7 +147,7 @@ pub(crate) struct RestoredDocument {
     ),
 )]
 pub(crate) async fn put(ForCaller(gateway): ForCaller, request: Request) -> Result<Response, Problem> {
-    let RestoreParameters { force_cluster, tenant, from } = query::parse(request.uri())?;
+    let RestoreParameters { force_cluster, allow_wider_access, tenant, from } = query::parse(request.uri())?;
     condition::reject_conditions(
         request.headers(),
         "a restore supports no conditions: remove If-Match and If-None-Match",
@@ -150,13 +158,16 @@ pub(crate) async fn put(ForCaller(gateway): ForCaller, request: Request) -> Resu
     if force_cluster {
         restore = restore.force_cluster();
     }
+    if allow_wider_access {
+        restore = restore.allow_wider_access();
+    }
     if let Some(tenant) = tenant {
         restore = restore.tenant(tenant);
     }
     if let Some(from) = from {
         restore = restore.subtree(from);
     }
-    let restored = match (restore.await, body_end.get()) {
+    let (restored, warnings) = match (restore.send_with_warnings().await, body_end.get()) {
         (Ok(restored), _) => restored,
         (Err(_), Some(BodyEnd::Interrupted)) => {
             return Err(Problem::bad_arguments("the body ended early, so nothing was restored: send the whole backup"));
@@ -165,7 +176,7 @@ pub(crate) async fn put(ForCaller(gateway): ForCaller, request: Request) -> Resu
         // The servers replace nothing before the body is complete.
         (Err(error), None) => return Err(Problem::from(error).with_maybe_applied(false)),
     };
-    let document = RestoredDocument { zxid: Hex(restored.zxid), backup_zxid: Hex(restored.backup_zxid) };
+    let document = RestoredDocument { zxid: Hex(restored.zxid), backup_zxid: Hex(restored.backup_zxid), warnings };
     Ok(ResponseBuilder::new(&gateway, StatusCode::OK, restored.zxid).json(&document).finish())
 }
 

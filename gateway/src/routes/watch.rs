@@ -288,7 +288,7 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
     };
     let client = gateway.client_for_timeline(start_point.timeline());
     // The gateway's own certificate is no reason for a reset at another gateway.
-    let names_caller = config.passes_tokens || config.passes_passwords && parts.headers.contains_key(AUTHORIZATION);
+    let names_caller = config.uses_tokens() || config.passes_passwords && parts.headers.contains_key(AUTHORIZATION);
     let mut checks_caller = true;
     let mut earlier_caller = None;
     let (watches, encoder, zxid) = loop {

@@ -21,6 +21,6 @@ use crate::problem::{Problem, ProblemDocument};
 )]
 pub(crate) async fn get(ForCaller(gateway): ForCaller) -> Result<Response, Problem> {
     let caller = gateway.client.caller().timeout(gateway.config.request_timeout).send().await?;
-    let document = WhoAmIDocument::new(&caller, gateway.config.passes_tokens.then(|| caller.scopes()));
+    let document = WhoAmIDocument::new(&caller, gateway.config.uses_tokens().then(|| caller.scopes()));
     Ok(ResponseBuilder::new(&gateway, StatusCode::OK, caller.header().zxid).no_store().json(&document).finish())
 }

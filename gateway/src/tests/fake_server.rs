@@ -447,7 +447,7 @@ impl ClusterService for FakeServer {
         if file.len() != 9 || (file.starts_with(b"x") && !force_cluster) {
             return Err(error_status(tonic::Code::InvalidArgument, "BAD_ARGUMENTS"));
         }
-        Ok(Response::new(v1::RestoreResponse { header: header(), zxid: ZXID, backup_zxid: 7 }))
+        Ok(Response::new(v1::RestoreResponse { header: header(), zxid: ZXID, backup_zxid: 7, warnings: Vec::new() }))
     }
 
     async fn who_am_i(&self, request: Request<v1::WhoAmIRequest>) -> Result<Response<v1::WhoAmIResponse>, Status> {

@@ -28,7 +28,9 @@ Examples:
 The file has the exact state as of one zxid; clients can go on writing. The file
 is verified as it arrives, and gets its name once it is complete and on disk. It
 contains all znodes regardless of ACLs: protect it like the servers' own data.
-Backups need every permission on /, which all clients have by default.";
+Backups need the scope cluster:backup. Without an auth file, they need the
+operator's password once a client has set an ACL: add --password-file with the
+file operator.password in the server's data directory.";
 
 /// Short, because a server without a quorum may not answer, and a backup is most urgent then.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(2);

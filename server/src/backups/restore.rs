@@ -4,23 +4,19 @@ use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use bytes::Bytes;
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use futures_util::stream;
 use quorate_cli::{Failure, Printer, escape_line, print_message};
-use quorate_client::{CallOptions, Client};
-use quorate_tree::Tree;
-use quorate_types::TenantName;
+use quorate_client::Client;
 use serde::Serialize;
 
 use super::point_in_time::{PointInTimeState, ReplayLimit, ReplaySummary};
 use super::progress::Progress;
 use super::snapshot_verifier::VerifiedSnapshot;
-use super::{SnapshotDocument, acl_changes, backup, hex, inspect};
-use crate::logs;
+use super::{SnapshotDocument, hex, inspect};
 
 pub(super) const EXAMPLES: &str = "\
 Examples:
@@ -37,11 +33,12 @@ without a restart. Later writes are lost. Every session ends as if it had
 expired, with its ephemeral znodes. Every watch ends, and its client has to read
 the new state. The members of the ensemble stay, and zxids continue to grow.
 Sessions, ephemeral znodes and request ids of the backup are not restored. A
-restore that fails changes nothing. Restores need every permission on /, which
-all clients have by default.
+restore that fails changes nothing. Restores are for operators with every
+permission on /.
 
-ACLs are restored, too. The command first reads the current state, and names the
-subtrees that lose their protection or get back another ACL.
+ACLs are restored, too. If that would give more access to a znode, or end the
+protection of a subtree, the servers refuse, and name the subtrees. With
+--allow-wider-access they restore the backup, and you correct these ACLs.
 
 With --log, a server's log is replayed on top of the backup, or of one of that
 server's own snapshots, up to the given txn or time.
@@ -52,9 +49,6 @@ resume`. Unlike a restore of the whole state, one that fails can leave the
 tenant with a part of its znodes. Then retry the restore.";
 
 const CHUNK_BYTES: usize = 256 * 1024;
-
-/// Time for a server to write a snapshot of the present state. Less than for a backup: the restore may be urgent.
-const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Environment variable with the default of `--tenant`.
 const TENANT_VARIABLE: &str = "QUORATE_TENANT";
@@ -80,7 +74,11 @@ pub(crate) struct Restore {
     #[arg(long)]
     force_cluster: bool,
 
-    /// Do not name the ACLs that change, which saves the time and the memory for reading the current state
+    /// Restore a backup that gives more access to znodes than their ACLs do now
+    #[arg(long)]
+    allow_wider_access: bool,
+
+    /// Do not name the subtrees whose access has widened
     #[arg(long)]
     no_acl_warnings: bool,
 
@@ -115,17 +113,16 @@ impl Restore {
             return Err(Failure::Usage("--from needs --tenant: only a tenant can get a part of a backup".to_owned()));
         }
         let name = self.file.as_ref().map(|file| file.display().to_string()).unwrap_or_default();
-        let (verified, summary, warnings, chunks) = match (&self.log, &self.file) {
+        let (verified, summary, chunks) = match (&self.log, &self.file) {
             (Some(dir), file) => {
                 let state = PointInTimeState::rebuild(file.as_deref(), dir, &self.until)?;
-                let warnings = self.acl_warnings(client, &state.tree, tenant.as_deref()).await;
                 let verified = state.verified.clone();
                 let (summary, chunks) = state.into_chunks();
-                (verified, Some(summary), warnings, Box::new(chunks) as Chunks)
+                (verified, Some(summary), Box::new(chunks) as Chunks)
             }
             (None, Some(file)) => {
-                let (verified, tree, chunks) = from_file(file, &name)?;
-                (verified, None, self.acl_warnings(client, &tree, tenant.as_deref()).await, chunks)
+                let (verified, chunks) = from_file(file, &name)?;
+                (verified, None, chunks)
             }
             (None, None) => return Err(Failure::Usage("a backup file or --log is required".to_owned())),
         };
@@ -139,12 +136,6 @@ impl Restore {
                 print_message(escape_line(&line));
             }
         }
-        // A script expects only JSON on standard error, and finds the warnings in the result.
-        if !(self.yes && printer.is_json()) {
-            for warning in &warnings {
-                print_message(format_args!("warning: {}", escape_line(warning)));
-            }
-        }
         let replaced = match &tenant {
             None => "replacing the whole state of the ensemble with the state above".to_owned(),
             Some(tenant) => format!("replacing the znodes of the tenant {tenant} with znodes of the state above"),
@@ -154,16 +145,26 @@ impl Restore {
         if self.force_cluster {
             restore = restore.force_cluster();
         }
+        if self.allow_wider_access {
+            restore = restore.allow_wider_access();
+        }
         if let Some(tenant) = &tenant {
             restore = restore.tenant(tenant);
         }
         if let Some(from) = &self.from {
             restore = restore.subtree(from);
         }
-        let restored_zxid = hex(restore.await?.zxid);
+        let (restored, mut warnings) = restore.send_with_warnings().await?;
+        let restored_zxid = hex(restored.zxid);
+        if self.no_acl_warnings {
+            warnings.clear();
+        }
         if printer.is_json() {
             let tenant = tenant.as_deref();
             return printer.json(&RestoredDocument { tenant, backup, summary, restored_zxid, warnings });
+        }
+        for warning in &warnings {
+            print_message(format_args!("warning: {}", escape_line(warning)));
         }
         printer.line(&match tenant {
             None => format!("restored {} znodes as of {}, at {restored_zxid}", backup.znodes, backup.zxid),
@@ -173,43 +174,6 @@ impl Restore {
                 backup.zxid
             ),
         })
-    }
-
-    /// Never fails: an ensemble whose state cannot be read may need the restore most.
-    async fn acl_warnings(&self, client: &Client, restored: &Tree, tenant: Option<&str>) -> Vec<String> {
-        if self.no_acl_warnings {
-            return Vec::new();
-        }
-        // The servers refuse an invalid name.
-        let Ok(tenant) = tenant.map(TenantName::new).transpose() else { return Vec::new() };
-        let root = tenant.as_ref().map_or("/", TenantName::root);
-        match self.present_state(client).await {
-            Ok(present) => {
-                let unknown =
-                    |_| format!("changes of ACLs after {}, where the log ends, are not named", present.applied());
-                let unknown = self.log.as_ref().map(unknown);
-                let mut warnings = acl_changes::describe(present, root, restored, self.from.as_deref().unwrap_or(root));
-                warnings.extend(unknown);
-                warnings
-            }
-            Err(failure) => vec![format!(
-                "subtrees that were protected after {} lose their protection, and cannot be named: {}",
-                restored.applied(),
-                failure.to_string().lines().next().unwrap_or_default()
-            )],
-        }
-    }
-
-    /// A caller who may restore may also take a snapshot, which has the znodes that this caller cannot read.
-    async fn present_state(&self, client: &Client) -> Result<Tree, Failure> {
-        // For a new snapshot, a server deletes its oldest one, which the next attempt with --log may need.
-        if let Some(dir) = &self.log {
-            let log = logs::open(dir)?.pop().expect("a log has at least one part");
-            let unreadable = || Failure::Other(format!("{}: no snapshot can be read", dir.display()));
-            return Ok(PointInTimeState::newest(dir, &log)?.ok_or_else(unreadable)?.tree);
-        }
-        let call = client.snapshot().options(CallOptions { timeout: Some(SNAPSHOT_TIMEOUT), ..CallOptions::default() });
-        Ok(backup::receive(call, &mut io::sink(), "the state").await?.1)
     }
 }
 
@@ -222,17 +186,17 @@ fn tenant_in(variable: Option<OsString>) -> Option<String> {
 /// The bytes of a backup.
 type Chunks = Box<dyn Iterator<Item = Bytes> + Send>;
 
-fn from_file(file: &Path, name: &str) -> Result<(VerifiedSnapshot, Tree, Chunks), Failure> {
+fn from_file(file: &Path, name: &str) -> Result<(VerifiedSnapshot, Chunks), Failure> {
     if file.as_os_str() == "-" {
         return Err(Failure::Usage(
             "a backup is read twice, so it cannot come from standard input: use a file".to_owned(),
         ));
     }
-    let (verified, tree) = inspect::read(file)?;
+    let (verified, _tree) = inspect::read(file)?;
     let opened = File::open(file).map_err(|error| Failure::Other(format!("cannot read {name}: {error}")))?;
     let progress = Progress::new(verified.bytes.unwrap_or_default());
     let mut reader = FileReader { file: opened, name: name.to_owned(), progress };
-    Ok((verified, tree, Box::new(std::iter::from_fn(move || reader.next()))))
+    Ok((verified, Box::new(std::iter::from_fn(move || reader.next()))))
 }
 
 /// Reads a backup in chunks, and shows the progress.

@@ -48,7 +48,8 @@ impl Tls {
             Some(store) => store.roots().map_err(|error| error.to_string())?,
             None => load_system_roots(),
         };
-        let keys = find_store(properties, "zookeeper.ssl.keyStore");
+        let stores = ["zookeeper.ssl.client.keyStore", "zookeeper.ssl.keyStore"];
+        let keys = stores.into_iter().find_map(|name| find_store(properties, name));
         let identity = keys.map(|keys| (keys.clone(), keys)).or_else(|| pem(&user.cert).zip(pem(&user.key)));
         let builder = ClientConfig::builder_with_provider(quorate_net::tls::provider())
             .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])

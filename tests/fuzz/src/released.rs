@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 /// It has every kind of record.
-const RELEASE: &str = "fd90544b";
+const RELEASE: &str = "bc24766b";
 
 pub(crate) fn read(name: &str) -> Vec<u8> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../released").join(RELEASE).join(name);

@@ -15,7 +15,7 @@ use crate::WRITE_PAUSE;
 /// Number of znodes of 100 kB, so that a restore has several steps.
 const LARGE_ZNODES: u32 = 20;
 
-pub(super) async fn take_backup(client: &Client) -> Vec<Bytes> {
+pub(crate) async fn take_backup(client: &Client) -> Vec<Bytes> {
     let snapshot = client.snapshot().await.unwrap();
     snapshot.map(Result::unwrap).collect().await
 }

@@ -22,8 +22,9 @@ use serde_json::{Value, json};
 
 /// The commits of the releases. The second has added tenants, the third takeovers, the fourth protected subtrees, the
 /// lock calls and labels of backups, the fifth the mark on the directory of a lock, the sixth founding ids and
-/// copies, and the seventh authors and overruled recoveries.
-const RELEASES: [&str; 7] = [FIRST_RELEASE, "15481274", "eccdc6f0", "1bb3f034", "8d3bf350", "eadb1449", "fd90544b"];
+/// copies, the seventh authors and overruled recoveries, and the eighth the archive and checkpoints of revocations.
+const RELEASES: [&str; 8] =
+    [FIRST_RELEASE, "15481274", "eccdc6f0", "1bb3f034", "8d3bf350", "eadb1449", "fd90544b", "bc24766b"];
 
 const FIRST_RELEASE: &str = "9f11184";
 
@@ -46,6 +47,8 @@ struct Recorded {
     /// The answers to the requests for the locks `TOP/lock`, by the top of their protected subtree.
     #[serde(default)]
     locks: BTreeMap<String, Value>,
+    /// A txn that only the archive has, after which `/app` had the value `first`.
+    archived_zxid: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -102,6 +105,21 @@ fn unpack(release: &str, name: &str) -> tempfile::TempDir {
 
 fn serve(home: &tempfile::TempDir) -> Server {
     Server::start_with(ServerOptions { data_dir: Some(home.path().join("data")), ..ServerOptions::default() })
+}
+
+/// Starts a server whose clock shows `time`, in seconds since the Unix epoch.
+fn serve_at(home: &tempfile::TempDir, time: u64, auth_file: &Path, more_arguments: &[&str]) -> Server {
+    let faults = Faults::new(home.path().join("faults"));
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
+    faults.set_wall_clock((time as i64 - now as i64) * 1_000);
+    let environment = faults.environment().map(|(name, value)| (name.to_owned(), value.display().to_string()));
+    let auth = format!("--auth={}", auth_file.display());
+    Server::start_with(ServerOptions {
+        data_dir: Some(home.path().join("data")),
+        arguments: more_arguments.iter().map(|argument| (*argument).to_owned()).chain([auth]).collect(),
+        environment: environment.into(),
+        ..ServerOptions::default()
+    })
 }
 
 /// The digest of the state in a data directory, after a replay of its log.
@@ -284,17 +302,8 @@ async fn check_tenants(release: &str) {
     let recorded = read_recorded(release, "tenants");
     let access = recorded.access.as_ref().unwrap();
     assert_eq!(recorded.state["digest"], replay_digest(&home.path().join("data")));
-    // The clock of the server shows the time of the recording, so that the tokens are valid.
-    let faults = Faults::new(home.path().join("faults"));
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
-    faults.set_wall_clock((access.time as i64 - now as i64) * 1_000);
-    let environment = faults.environment().map(|(name, value)| (name.to_owned(), value.display().to_string()));
-    let mut server = Server::start_with(ServerOptions {
-        data_dir: Some(home.path().join("data")),
-        arguments: vec!["--auth".to_owned(), recorded_file(release, "auth/auth.toml").display().to_string()],
-        environment: environment.into(),
-        ..ServerOptions::default()
-    });
+    // At the time of the recording, the tokens are valid.
+    let mut server = serve_at(&home, access.time, &recorded_file(release, "auth/auth.toml"), &[]);
     let as_caller = |server: &Server, name: &str| server.rest().with_token(&access.tokens[name]);
     assert_same_state(&as_caller(&server, "operator"), &recorded, release).await;
     for client_state in &recorded.client_state {
@@ -324,6 +333,31 @@ async fn check_tenants(release: &str) {
         }
         server.kill();
         server.restart();
+    }
+}
+
+/// With the auth file of the release's `quorate init`, and tokens that the release has signed.
+#[tokio::test]
+async fn released_archive_is_read_and_long_lived_tokens_keep_their_fate() {
+    const DAY_S: u64 = 24 * 60 * 60;
+    for release in &RELEASES[7..] {
+        let home = unpack(release, "archive");
+        let recorded = read_recorded(release, "archive");
+        let Access { tokens, time, .. } = recorded.access.as_ref().unwrap();
+        let auth_file = recorded_file(release, "init/auth.toml");
+        let mut server = serve_at(&home, *time, &auth_file, &["--log-retention=3d"]);
+        let operator = server.rest().with_token(&tokens["operator"]);
+        assert_same_state(&operator, &recorded, release).await;
+        let past = format!("/v1/tree/app?with=data&from_disk=true&at={}", recorded.archived_zxid.as_ref().unwrap());
+        assert_eq!(get(&operator, &past).await["znodes"][0]["data"], "first");
+        server.kill();
+
+        // Without the checkpoint, the server could not know that it has forgotten no revocation.
+        let server = serve_at(&home, time + 30 * DAY_S, &auth_file, &[]);
+        for (name, status) in [("billing", StatusCode::CREATED), ("leaked", StatusCode::UNAUTHORIZED)] {
+            let response = server.rest().with_token(&tokens[name]).put("/v1/znodes/a", "x").await.unwrap();
+            assert_eq!(response.status, status, "{name}: {response:?}");
+        }
     }
 }
 

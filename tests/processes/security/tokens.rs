@@ -3,8 +3,13 @@
 //! | file | content |
 //! | --- | --- |
 //! | `issuer` | signs the tokens of the tests |
+//! | `raw_grpc` | lists the gRPC methods, and calls any of them |
 //! | `site` | a server whose auth file a test writes |
 //! | `rights`, `rights_model` | what grants, scopes and certificates allow: examples, and random ones against a model |
+//! | `unnamed` | callers to whom neither their token nor the auth file gives a scope |
+//! | `outsiders` | no method and no route reveals or changes a protected subtree |
+//! | `upgrade` | the steps of the changelog keep callers working during a rolling upgrade |
+//! | `revocations` | a revocation matches the leaked token, or is refused |
 //! | `withdrawal`, `lapsed_sessions` | each way to take access away ends it in each API, and frees the caller's locks |
 //! | `access` | requests an entry point with each kind of credentials |
 //! | `tenant_access` | the same for callers in several tenants |
@@ -43,14 +48,17 @@ mod load;
 mod migration;
 mod neighbours;
 mod new_member;
+mod outsiders;
 mod protection;
 mod provider_table;
 mod providers;
 mod proxies;
 mod quick_start;
+mod raw_grpc;
 mod rest;
 mod restarts;
 mod restored_tenant;
+mod revocations;
 mod rights;
 mod rights_model;
 mod secrets;
@@ -58,6 +66,8 @@ pub(crate) mod site;
 mod streams;
 mod tenant_access;
 mod tenants;
+mod unnamed;
+mod upgrade;
 mod withdrawal;
 mod without_quorum;
 mod zookeeper;
@@ -94,7 +104,7 @@ async fn request_metrics(server: &Server, issuer: &Issuer) {
 }
 
 /// A shell in the directory `dir`. Like a user's shell, it finds the program, and has no settings of the tests.
-fn shell(dir: &Path, script: &str) -> Command {
+pub(super) fn shell(dir: &Path, script: &str) -> Command {
     let mut shell = Command::new("sh");
     remove_settings(&mut shell);
     let programs = server_binary().parent().unwrap().display();

@@ -47,7 +47,7 @@ impl Operator {
                 4 => {
                     let tenant = Some(self.tenant.clone());
                     let subject = Some("local/alice".to_owned());
-                    Update::Tenant(TenantChange::Revoke { tenant, subject })
+                    Update::Tenant(TenantChange::Revoke { tenant, subject, issued_s: None })
                 }
                 5 | 6 if self.is_short_lived => {
                     let adopt = self.rng.coin();

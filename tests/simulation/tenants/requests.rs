@@ -194,16 +194,7 @@ impl Client {
                 let persistent = paths();
                 let recursive = paths();
                 let since = self.seen;
-                let checks_acls = rng.coin();
-                WatchOp::Restore(Box::new(PreviousWatches {
-                    since,
-                    data,
-                    exists,
-                    children,
-                    persistent,
-                    recursive,
-                    checks_acls,
-                }))
+                WatchOp::Restore(Box::new(PreviousWatches { since, data, exists, children, persistent, recursive }))
             }
         }
     }

@@ -25,8 +25,10 @@ Examples:
   quorate setAcl /app world:anyone:crwa        children cannot be deleted
   quorate setAcl /app world:anyone:cdrwa -v 0  only if the ACL was never changed
   quorate setAcl -R /app world:anyone:cra      for all descendants, too
+  quorate setAcl /app world:anyone:cdrwa --unprotect
 
-New znodes do not get the ACL of their parent, except after `quorate protect`.
+A znode that is created without an ACL gets that of its parent, unless all
+callers may read the parent.
 An ACL without ADMIN (a) can be changed only by a super user.";
 
 /// Top of the znodes of the servers.
@@ -102,6 +104,10 @@ pub struct SetAcl {
     /// Set the ACL of all descendants, too
     #[arg(short = 'R', long, conflicts_with_all = ["version", "stat"])]
     recursive: bool,
+
+    /// End the protection of a subtree whose root gets this ACL
+    #[arg(long)]
+    unprotect: bool,
 }
 
 /// Result of `setAcl -R`.
@@ -149,27 +155,34 @@ impl SetAcl {
         if self.recursive && self.acl.is_for_subtree() {
             return Err(Failure::Usage("to protect a subtree of any size, use `quorate protect`".to_owned()));
         }
-        let was_protected = match client.acl(&self.path).await {
-            Ok(present) => present.acl.is_for_subtree(),
-            // Otherwise the user would wait twice for servers that do not answer.
-            Err(error) if error.is_retryable() => return Err(error.into()),
-            Err(_) => false,
-        };
+        self.check_protection(client).await?;
         let mut mistakes = LikelyMistakes::default();
         mistakes.add_acl(&self.acl);
         mistakes.warn(client).await;
-        let warning = (was_protected && !self.acl.is_for_subtree()).then(|| {
-            let remedy = "to change the ACL and keep the protection, use `quorate protect`";
-            format!("warning: {} is no longer protected, so new znodes do not get its ACL; {remedy}", self.path)
-        });
         match self.recursive {
-            true => self.set_recursively(client, printer).await?,
-            false => self.set_one(client, printer).await?,
+            true => self.set_recursively(client, printer).await,
+            false => self.set_one(client, printer).await,
         }
-        if let Some(warning) = warning {
-            print_message(warning);
+    }
+
+    /// Refuses to end the protection of the znode, unless the user has asked for that.
+    pub(crate) async fn check_protection(&self, client: &Client) -> Result<(), Failure> {
+        match client.acl(&self.path).await {
+            Ok(present) => self.check_kept(&self.path, &present.acl),
+            // The change fails for the same reason, or a multi creates the znode first.
+            Err(error) if matches!(error.reason(), Reason::NoNode | Reason::NoAuth) => Ok(()),
+            Err(error) => Err(error.into()),
         }
-        Ok(())
+    }
+
+    fn check_kept(&self, path: &str, present: &Acl) -> Result<(), Failure> {
+        if !present.is_for_subtree() || self.acl.is_for_subtree() || self.unprotect {
+            return Ok(());
+        }
+        Err(Failure::Other(format!(
+            "{path} is the root of a protected subtree, so nothing was changed. To let a caller in, use `quorate access \
+             add`; to replace the ACL of the subtree, `quorate protect`; to end the protection, add --unprotect"
+        )))
     }
 
     async fn set_one(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
@@ -191,6 +204,7 @@ impl SetAcl {
             let error = Error::new(Reason::NoAuth, format!("the ACL of {} does not grant you READ", self.path));
             return Err(Failure::Apply { made: 0, error });
         }
+        znodes.iter().try_for_each(|znode| self.check_kept(&znode.path, &znode.acl))?;
         let own = client.who_am_i().await?.identities;
         let is_denial = |error: &Error| error.reason() == Reason::NoAuth && is_local(error);
         // An earlier command may have set the requested ACL, which need not grant ADMIN to this client.

@@ -238,5 +238,5 @@ pub(super) fn parse_root(text: &str) -> Result<String, &'static str> {
 }
 
 fn plain_znode(path: String) -> ImportedZnode {
-    ImportedZnode { path, ..ImportedZnode::default() }
+    ImportedZnode { path, has_default_acl: true, ..ImportedZnode::default() }
 }

@@ -12,7 +12,6 @@ use crate::commands::acl;
 use crate::document::ZnodeStatDocument;
 use crate::duration;
 use crate::exit::Failure;
-use crate::exposure::warn_if_open;
 use crate::input::{DataInput, is_stdin_redirected};
 use crate::likely_mistakes::LikelyMistakes;
 use crate::printer::Printer;
@@ -142,7 +141,6 @@ impl Create {
         print(&created, printer)?;
         printer.flush()?;
         mistakes.warn(client).await;
-        warn_if_open(client, &created.path).await;
         print_message(format_args!("{} exists until this command is interrupted", created.path));
         let mut states = session.states();
         tokio::select! {
@@ -168,7 +166,6 @@ impl Create {
         let mistakes = self.likely_mistakes();
         let created = self.build_call(client)?.await?;
         mistakes.warn(client).await;
-        warn_if_open(client, &created.path).await;
         print(&created, printer)
     }
 

@@ -2,6 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
@@ -153,7 +154,11 @@ impl PartialFile {
         let mut path = target.as_os_str().to_owned();
         path.push(".partial");
         let path = PathBuf::from(path);
-        let file = File::create(&path).map_err(|error| cannot_write(&path, &error))?;
+        // A file that a crash has left would keep its mode.
+        let _ = fs::remove_file(&path);
+        // An export has values that ACLs protect.
+        let file = File::options().write(true).create_new(true).mode(0o600).open(&path);
+        let file = file.map_err(|error| cannot_write(&path, &error))?;
         Ok(PartialFile { out: BufWriter::new(file), path, is_complete: false })
     }
 

@@ -1,7 +1,7 @@
 //! `OpenAcls`: decides for which znodes of a copy the open ACL is spelled out.
 //!
-//! A znode that is created without an ACL is open, except in a protected subtree, where it gets the ACL of its parent.
-//! That is right for a copy of a znode that merely had no ACL. But a znode that was opened inside a protected subtree
+//! The copy of a znode without an ACL is open, except in a protected subtree, where it gets the ACL of its parent.
+//! That is right for a znode that merely had no ACL. But a znode that was opened inside a protected subtree
 //! was meant to be open, so its copy has to ask for that.
 
 use quorate_client::{Acl, TreeNode};

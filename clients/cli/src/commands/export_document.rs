@@ -138,7 +138,10 @@ pub(crate) struct ImportedZnode {
     pub(super) path: String,
     pub(super) data: Option<Bytes>,
     pub(super) mode: CreateMode,
+    /// In an export, `None` means that the original was open, outside of protected subtrees.
     pub(super) acl: Option<Acl>,
+    /// It is not from an export, so it gets the ACL of any create that names none.
+    pub(super) has_default_acl: bool,
     pub(super) counters: Counters,
     /// Of the original, including those that the export lacks.
     pub(super) num_children: Option<u32>,

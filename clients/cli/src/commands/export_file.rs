@@ -218,6 +218,7 @@ mod tests {
                 data: Some(Bytes::from_static(&[0xfe])),
                 mode: CreateMode::Container,
                 acl: Some("world:anyone:r".parse().expect("valid")),
+                has_default_acl: false,
                 num_children: Some(0),
                 line: Some(2),
                 counters,

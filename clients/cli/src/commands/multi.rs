@@ -12,7 +12,6 @@ use serde::Serialize;
 use crate::commands::change::{Change, ChangeLine};
 use crate::document::hex;
 use crate::exit::Failure;
-use crate::exposure::warn_if_any_open;
 use crate::likely_mistakes::LikelyMistakes;
 use crate::printer::Printer;
 use crate::report::usage_message;
@@ -139,6 +138,9 @@ impl Changes {
         let mut mistakes = LikelyMistakes::default();
         for change in &self.0 {
             change.add_mistakes_to(&mut mistakes);
+            if let Change::SetAcl(set) = change {
+                set.check_protection(client).await?;
+            }
         }
         let mut multi = client.multi();
         for (index, change) in self.0.into_iter().enumerate() {
@@ -154,12 +156,7 @@ impl Changes {
             return Err(Failure::Change { number: index + 1, total: requested.len(), error });
         }
         let results: Vec<MultiResult> = reply.results.into_iter().collect::<Result<_, _>>()?;
-        let is_new = |result: &MultiResult| {
-            matches!(result, MultiResult::Created(_)) || matches!(result, MultiResult::Updated(set) if set.created)
-        };
-        let created = requested.iter().zip(&results).filter(|(_, result)| is_new(result));
         mistakes.warn(client).await;
-        warn_if_any_open(client, created.map(|(requested, result)| requested.path_in(result))).await;
         if printer.is_json() {
             let results = requested.iter().zip(&results).map(|(requested, result)| ResultDocument {
                 op: requested.op,

@@ -26,9 +26,9 @@ Examples:
 
 The znode is created if it is missing. All its descendants get the ACL, except
 for other protected subtrees. So do znodes that are created later without an ACL
-of their own; ZooKeeper's clients always send one. Rerun the command to replace
-the ACL, or use `quorate access` to add or remove one identity. To end the
-protection, use `quorate setAcl`.";
+of their own, or by ZooKeeper's clients with the open one. Rerun the command to
+replace the ACL, or use `quorate access` to add or remove one identity. To end
+the protection, use `quorate setAcl --unprotect`.";
 
 #[derive(Args, Debug)]
 pub struct Protect {

@@ -10,7 +10,6 @@ use quorate_json::StatDocument;
 
 use crate::document::ZnodeStatDocument;
 use crate::exit::Failure;
-use crate::exposure::warn_if_open;
 use crate::input::DataInput;
 use crate::printer::Printer;
 use crate::report::print_message;
@@ -53,9 +52,6 @@ impl Put {
             print_message("warning: there is no DATA, and standard input is empty, so the znode gets empty data");
         }
         let Written { is_created, stat } = write(client, &self.path, data).await?;
-        if is_created {
-            warn_if_open(client, &self.path).await;
-        }
         if printer.is_json() {
             let stat = StatDocument::from(&stat);
             printer.json(&ZnodeStatDocument { path: &self.path, created: Some(is_created), stat })?;

@@ -13,7 +13,6 @@ use tokio::time::{sleep, timeout};
 use crate::document::hex;
 use crate::duration;
 use crate::exit::Failure;
-use crate::exposure::warn_if_open;
 use crate::guarded_command::{ChildProcess, result_of};
 use crate::outage::{START_PAUSE, is_outage, stale_for};
 use crate::report::print_message;
@@ -152,7 +151,7 @@ impl Register {
             health = tokio::select! {
                 biased;
                 error = self.wait_for_refusal(instance) => return error,
-                error = report_presence(client, instance) => {
+                error = report_presence(instance) => {
                     if !self.keep_trying && !error.is_foreign() {
                         return error;
                     }
@@ -221,7 +220,7 @@ async fn withdraw(instance: &mut Option<PersistentEphemeral>) {
 }
 
 /// Prints each change of the instance's state. Returns the error that has ended the recipe.
-async fn report_presence(client: &Client, instance: &PersistentEphemeral) -> Error {
+async fn report_presence(instance: &PersistentEphemeral) -> Error {
     let path = instance.path();
     let mut presences = instance.presences();
     let mut known = Presence::Absent;
@@ -229,10 +228,7 @@ async fn report_presence(client: &Client, instance: &PersistentEphemeral) -> Err
         let next = presences.wait_for(|presence| *presence != known).await.map(|presence| presence.clone());
         known = next.expect("the last state is `Ended`");
         match &known {
-            Presence::Present(_) => {
-                print_message(format_args!("quorate: registered {path}"));
-                warn_if_open(client, path).await;
-            }
+            Presence::Present(_) => print_message(format_args!("quorate: registered {path}")),
             Presence::Absent => {
                 let reason = instance.health().stale().map(|stale| format!(" ({})", stale.error)).unwrap_or_default();
                 print_message(format_args!("quorate: lost {path}; registering it again{reason}"));

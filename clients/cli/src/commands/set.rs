@@ -6,7 +6,6 @@ use quorate_json::StatDocument;
 
 use crate::document::ZnodeStatDocument;
 use crate::exit::Failure;
-use crate::exposure::warn_if_open;
 use crate::input::DataInput;
 use crate::precondition::Precondition;
 use crate::printer::Printer;
@@ -65,9 +64,6 @@ impl Set {
         let path = self.path.clone();
         let stat = self.stat;
         let updated = self.build_call(client)?.await?;
-        if updated.created {
-            warn_if_open(client, &path).await;
-        }
         if printer.is_json() {
             let stat = StatDocument::from(&updated.stat);
             return printer.json(&ZnodeStatDocument { path: &path, created: Some(updated.created), stat });

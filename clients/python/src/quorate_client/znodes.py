@@ -63,7 +63,7 @@ class Znodes(Resource):
         """Creates a znode. For a sequential znode, the `path` of the result includes its number.
 
         Ephemeral znodes need a session. `ttl` is the time to live of a TTL znode, in seconds. `parents` also creates
-        missing ancestors. Without an `acl`, all callers have all permissions.
+        missing ancestors. Without an `acl`, the znode is as private as its parent.
         """
         request = requests.create(path, data, mode, ttl, acl)
         reply = await self._calls.write(messages.CREATE, **request, create_parents=parents, timeout=timeout)

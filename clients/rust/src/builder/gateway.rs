@@ -17,6 +17,13 @@ impl Builder {
         self
     }
 
+    /// As [`Builder::forwards_tokens`], but servers without an auth file accept the calls, and ignore their tokens.
+    #[must_use]
+    pub fn forwards_to_any_server(mut self) -> Builder {
+        self.credentials.accepts_any_server = true;
+        self.forwards_tokens()
+    }
+
     /// Lets `receive_limiter` limit the memory of what arrives over the network. The servers learn that this client
     /// reads a stream at the pace of its own caller, and watches get a narrow window.
     #[must_use]

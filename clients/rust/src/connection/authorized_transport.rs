@@ -20,6 +20,9 @@ use crate::credentials::token::Token;
 /// the connection.
 const FORWARDED: &str = "quorate-forwarded";
 
+/// The same, but a server without an auth file accepts it, too.
+const PROXIED: &str = "quorate-proxied";
+
 /// Header with the address of such a caller, for the audit log.
 const FORWARDED_FOR: &str = "quorate-forwarded-for";
 
@@ -31,7 +34,8 @@ pub struct AuthorizedTransport {
     transport: Arc<dyn Transport>,
     token: Option<Token>,
     tenant: Option<HeaderValue>,
-    is_forwarding: bool,
+    /// The header that marks the calls of a gateway.
+    forwarding: Option<&'static str>,
     forwarded_for: Option<HeaderValue>,
     /// Lets the server answer the writes of a Channel in any order.
     pub(crate) is_unordered: bool,
@@ -45,8 +49,9 @@ impl AuthorizedTransport {
         credentials: &Credentials,
     ) -> AuthorizedTransport {
         let forwarded_for = credentials.last_sender.lock().and_then(|address| address.to_string().try_into().ok());
-        let is_forwarding = credentials.is_forwarding;
-        AuthorizedTransport { transport, token, tenant, is_forwarding, forwarded_for, is_unordered: false }
+        let forwarding =
+            credentials.is_forwarding.then_some(if credentials.accepts_any_server { PROXIED } else { FORWARDED });
+        AuthorizedTransport { transport, token, tenant, forwarding, forwarded_for, is_unordered: false }
     }
 
     pub(crate) fn token(&self) -> Option<&Token> {
@@ -92,8 +97,8 @@ impl AuthorizedTransport {
         if let Some(tenant) = &self.tenant {
             metadata.insert(TENANT, tenant.clone());
         }
-        if self.is_forwarding {
-            metadata.insert(FORWARDED, HeaderValue::from_static("1"));
+        if let Some(header) = self.forwarding {
+            metadata.insert(header, HeaderValue::from_static("1"));
         }
         if let Some(address) = &self.forwarded_for {
             metadata.insert(FORWARDED_FOR, address.clone());

@@ -105,6 +105,20 @@ impl TenantService for FakeServer {
         Ok(Response::new(v1::DeleteTenantResponse { header }))
     }
 
+    async fn revoke_leaked_token(
+        &self,
+        _: Request<v1::RevokeLeakedTokenRequest>,
+    ) -> Result<Response<v1::RevokeLeakedTokenResponse>, Status> {
+        Err(Status::unimplemented("the fake verifies no tokens"))
+    }
+
+    async fn list_revocations(
+        &self,
+        _: Request<v1::ListRevocationsRequest>,
+    ) -> Result<Response<v1::ListRevocationsResponse>, Status> {
+        Err(Status::unimplemented("the fake verifies no tokens"))
+    }
+
     async fn revoke_tokens(
         &self,
         request: Request<v1::RevokeTokensRequest>,

@@ -56,6 +56,11 @@ impl Client {
         ClusterCall::new(self, ListProviders)
     }
 
+    /// Asks whether the connected server has an auth file. Needs no token.
+    pub fn has_auth_file(&self) -> ClusterCall<HasAuthFile> {
+        ClusterCall::new(self, HasAuthFile)
+    }
+
     /// Reads this client's identities, as known to the connected server.
     pub fn who_am_i(&self) -> ClusterCall<GetIdentities> {
         ClusterCall::new(self, GetIdentities)
@@ -150,7 +155,7 @@ pub struct StatusDetails {
     pub connection_failures: Vec<v1::ConnectionFailure>,
     /// The id of each server with the id of a server that it cannot reach.
     pub cut_links: Vec<(u32, u32)>,
-    /// The issuers whose tokens need no tenant only until the server's next start.
+    /// Unused.
     pub new_tenant_claims: Vec<String>,
 }
 
@@ -275,6 +280,10 @@ pub struct GetQuotaEnforcement;
 /// See [`Client::providers`].
 #[derive(Clone, Debug)]
 pub struct ListProviders;
+
+/// See [`Client::has_auth_file`].
+#[derive(Clone, Debug)]
+pub struct HasAuthFile;
 
 /// See [`Client::members`].
 #[derive(Clone, Debug)]
@@ -448,6 +457,26 @@ impl wire::ClusterOperation for ListProviders {
 
     fn output(response: v1::ListProvidersResponse) -> Vec<v1::Provider> {
         response.providers
+    }
+}
+
+impl wire::ClusterOperation for HasAuthFile {
+    type Request = v1::ListProvidersRequest;
+    type Response = v1::ListProvidersResponse;
+    type Output = bool;
+
+    const WRITES: bool = false;
+
+    fn into_request(self) -> v1::ListProvidersRequest {
+        v1::ListProvidersRequest {}
+    }
+
+    fn header(_: &v1::ListProvidersResponse) -> Option<&v1::ReplyHeader> {
+        None
+    }
+
+    fn output(response: v1::ListProvidersResponse) -> bool {
+        response.has_auth_file
     }
 }
 

@@ -57,6 +57,13 @@ impl<S: Stream<Item = Bytes> + Send + 'static> Restore<S> {
         self
     }
 
+    /// Accepts a backup that gives more access to existing znodes than their ACLs do now, or that ends the protection of
+    /// a subtree. [`Restore::send_with_warnings`] names these subtrees.
+    pub fn allow_wider_access(mut self) -> Self {
+        self.head.allow_wider_access = true;
+        self
+    }
+
     /// Replaces only the znodes of this tenant, which must be suspended. If the call fails and
     /// [`Error::maybe_applied`] is true, some of the tenant's znodes may be missing: restore the backup again.
     pub fn tenant(mut self, name: impl Into<String>) -> Self {
@@ -81,15 +88,24 @@ impl<S: Stream<Item = Bytes> + Send + 'static> Restore<S> {
     /// # Errors
     /// See [`Error`].
     pub async fn send(self) -> Result<Restored, Error> {
+        self.send_with_warnings().await.map(|(restored, _warnings)| restored)
+    }
+
+    /// As [`Restore::send`]. Also returns a sentence for each subtree whose access has widened.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn send_with_warnings(self) -> Result<(Restored, Vec<String>), Error> {
         let pieces = self.pieces.flat_map(|piece| stream::iter(split_piece(piece)));
         let parts = stream::iter([Part::Head(self.head)]).chain(pieces.map(Part::Piece));
         let requests = parts.map(|part| v1::RestoreRequest { part: Some(part) });
         let response = send(&self.client.core, requests, self.timeout).await?;
-        Ok(Restored {
+        let restored = Restored {
             header: response.header.as_ref().map(Header::from).unwrap_or_default(),
             zxid: response.zxid,
             backup_zxid: response.backup_zxid,
-        })
+        };
+        Ok((restored, response.warnings))
     }
 }
 

@@ -62,6 +62,16 @@ impl Client {
     pub fn revoke_tokens(&self) -> TenantCall<RevokeTokens> {
         TenantCall::new(self, RevokeTokens(v1::RevokeTokensRequest::default()))
     }
+
+    /// Revokes this token, and the others of its subject that were issued before the call. Returns that subject.
+    pub fn revoke_leaked_token(&self, token: impl Into<String>) -> TenantCall<RevokeLeakedToken> {
+        TenantCall::new(self, RevokeLeakedToken(token.into()))
+    }
+
+    /// Lists the revocations in force. `after` is empty, or [`RevocationPage::next`] of the previous page.
+    pub fn revocations(&self, after: impl Into<String>) -> TenantCall<ListRevocations> {
+        TenantCall::new(self, ListRevocations(v1::ListRevocationsRequest { after: after.into() }))
+    }
 }
 
 /// Builder of an operation on tenants or tokens. Awaiting the builder sends the request.
@@ -196,6 +206,31 @@ pub struct DeleteTenant(v1::DeleteTenantRequest);
 #[derive(Clone, Debug)]
 pub struct RevokeTokens(v1::RevokeTokensRequest);
 
+/// See [`Client::revoke_leaked_token`].
+#[derive(Clone)]
+pub struct RevokeLeakedToken(String);
+
+/// Without the token.
+impl std::fmt::Debug for RevokeLeakedToken {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.debug_tuple("RevokeLeakedToken").finish_non_exhaustive()
+    }
+}
+
+/// See [`Client::revocations`].
+#[derive(Clone, Debug)]
+pub struct ListRevocations(v1::ListRevocationsRequest);
+
+/// A part of the revocations in force.
+#[derive(Clone, Debug, Default, PartialEq)]
+#[non_exhaustive]
+pub struct RevocationPage {
+    /// Sorted by tenant and subject.
+    pub revocations: Vec<v1::Revocation>,
+    /// Where the next page begins; `None` on the last one.
+    pub next: Option<String>,
+}
+
 /// Seals the operations, since their conversion to the protocol is not part of the API.
 mod wire {
     use std::time::Duration;
@@ -271,6 +306,29 @@ impl TenantOperation for DeleteTenant {
     async fn call(self, transport: AuthorizedTransport, timeout: Duration) -> Reply<()> {
         let response = transport.unary(timeout, self.0).await?;
         Ok((response.header, ()))
+    }
+}
+
+impl TenantOperation for RevokeLeakedToken {
+    type Output = String;
+
+    const WRITES: bool = true;
+
+    async fn call(self, transport: AuthorizedTransport, timeout: Duration) -> Reply<String> {
+        let response = transport.unary(timeout, v1::RevokeLeakedTokenRequest { token: self.0 }).await?;
+        Ok((response.header, response.subject))
+    }
+}
+
+impl TenantOperation for ListRevocations {
+    type Output = RevocationPage;
+
+    const WRITES: bool = false;
+
+    async fn call(self, transport: AuthorizedTransport, timeout: Duration) -> Reply<RevocationPage> {
+        let response = transport.unary(timeout, self.0).await?;
+        let next = Some(response.next).filter(|next| !next.is_empty());
+        Ok((response.header, RevocationPage { revocations: response.revocations, next }))
     }
 }
 

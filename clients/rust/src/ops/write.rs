@@ -70,7 +70,8 @@ impl Call<Create> {
         self
     }
 
-    /// Sets the ACL. Default: the parent's ACL in a protected subtree, and elsewhere all permissions for all callers.
+    /// Sets the ACL. Default: the parent's ACL if the parent is private or in a protected subtree, and otherwise all
+    /// permissions for all callers.
     pub fn acl(mut self, acl: Acl) -> Self {
         self.operation.0.acl = Some(acl.into_wire());
         self

@@ -16,6 +16,7 @@ mod members;
 mod mode;
 mod pool;
 mod problems;
+mod revocation;
 mod search;
 mod servers;
 mod session;
@@ -40,6 +41,7 @@ pub use self::members::{
 pub use self::mode::Mode;
 pub use self::pool::{PoolClosingDocument, PoolDocument, PoolHolderDocument, PoolTenantDocument};
 pub use self::problems::{ClusterProblem, Ensemble, SLOW_SYNC_MS};
+pub use self::revocation::RevocationDocument;
 pub use self::search::MatchDocument;
 pub use self::servers::{AbsenceDocument, FiguresDocument, ServerDocument};
 pub use self::session::SessionDocument;

@@ -92,7 +92,7 @@ impl Ensemble {
     /// server that answered with that of the reader's host; it is 0 if they were not compared.
     #[must_use]
     pub fn problems(&self, clock_ahead_ms: i64) -> Vec<ClusterProblem> {
-        let Ensemble { status, details, .. } = self;
+        let status = &self.status;
         let mut problems = self.of_settings();
         // With wrong settings, starting or initializing servers does not help.
         let lacks_servers = problems.is_empty() && !status.serving && !status.disk_full;
@@ -132,7 +132,6 @@ impl Ensemble {
             );
             problems.push(problem(Warning, None, "using/znodes.md#quotas", text));
         }
-        problems.extend(details.new_tenant_claims.iter().map(|issuer| of_new_claim(status.header.server_id, issuer)));
         if self.is_reconfiguring {
             let text = "a change of the members is not complete yet: stop no server until `quorate members` shows it";
             problems.push(problem(Warning, None, "operating/membership.md", text.to_owned()));
@@ -416,14 +415,6 @@ fn of_certificates(id: u32, figures: &ServerFigures) -> impl Iterator<Item = Clu
         let text = format!("the certificate of server {id} for {api} {state}: replace its file");
         Some(problem(severity, id, "operating/tls.md#replacing-certificates", text))
     })
-}
-
-fn of_new_claim(id: u32, issuer: &str) -> ClusterProblem {
-    let text = format!(
-        "the tenant_claim of issuer {issuer} is new, so until its next start server {id} accepts tokens without a \
-         tenant, outside of all tenants: set tenant_required in the auth file to true, or to false to go on so"
-    );
-    problem(Warning, id, "operating/tenants.md#tenants-in-a-running-ensemble", text)
 }
 
 /// For a server that lacks no voters.

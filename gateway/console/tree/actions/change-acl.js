@@ -77,7 +77,7 @@ export async function changeAcl({ path, acl, stat }, proposal, outerTop) {
       wasProtected &&
         !isProtected &&
         !outerTop &&
-        "This ends the protection: znodes that are created below from now on are open to all callers.",
+        "This ends the protection: znodes that are created below from now on may be open to all callers.",
       isProtected && !isPrivate(entries) && "The entry for world lets all callers read, also in a protected subtree.",
     ];
     const [before, after] = [linesOf(grantsOf(acl)).join("\n"), linesOf(resolved(entries)).join("\n")];

@@ -70,7 +70,7 @@ export async function copyZnodes(tops, verb) {
       gainsWarning(planned),
       planned.warning && note("warn", planned.warning),
       left &&
-        note("warn", `This leaves the protected subtree ${left}. The ACLs are kept, but new children will be open.`),
+        note("warn", `This leaves the protected subtree ${left}. The ACLs are kept, but new children may be open.`),
       inheritance && note("accent", inheritance),
     ];
   }

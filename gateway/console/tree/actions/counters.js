@@ -3,7 +3,7 @@
 
 import { isProblem } from "../../api/request.js";
 import { transact } from "../../api/znodes.js";
-import { OPEN } from "../../data/acls.js";
+import { OPEN, OPEN_UNLESS_PROTECTED } from "../../data/acls.js";
 import { parentOf } from "../../data/paths.js";
 
 /** @import { Copy } from "./creations.js" */
@@ -46,7 +46,7 @@ export async function withCounters(plain, copies) {
   const operations = plain.map((operation) => {
     const ids = [isNumbered(operation.path) ? "numbered" : [], emptied.has(operation.path) ? "emptied" : []].flat();
     if (operation.op !== "create" || ids.length === 0) return operation;
-    return { ...operation, acl: [...(operation.acl ?? [...OPEN, instruction("inherit")]), ...ids.map(instruction)] };
+    return { ...operation, acl: [...(operation.acl ?? OPEN_UNLESS_PROTECTED), ...ids.map(instruction)] };
   });
   const path = operations.find((operation, at) => operation !== plain[at])?.path;
   if (!path) return { operations };

@@ -6,7 +6,7 @@ import { childOf } from "../../data/paths.js";
 import { ask } from "../../ui/dialog.js";
 import { h } from "../../ui/dom.js";
 import { numberInput, numberOf } from "../../ui/number-field.js";
-import { button, field, nameInput, notify } from "../../ui/parts.js";
+import { field, nameInput, notify } from "../../ui/parts.js";
 import { aclForm, protectionSwitch } from "../acl-form.js";
 import { hasIdentity } from "../identities.js";
 import { exposureWarning, forecast, outcomeOf, planCreations } from "./creations.js";
@@ -55,15 +55,11 @@ export function createZnode(parent, initialName = "") {
       ttl_ms: mode.value === "ttl" ? numberOf(seconds, "write the seconds, such as 600") * 1000 : undefined,
       acl: acl && protection.input.checked && !protection.element.hidden ? [...acl, PROTECTED] : acl,
     };
-    return { ...(await planCreations([znode], { aclAbove: isOpen(acl) ? undefined : acl })), path: znode.path };
+    const aclAbove = isOpen(acl) ? undefined : acl;
+    return { ...(await planCreations([znode], { areNew: true, aclAbove })), path: znode.path };
   }
 
-  const outlook = forecast(plan, (planned) => {
-    const adopt = () => ((access.value = "parent"), access.focus(), onAccess());
-    const isOffered = access.value === "default" && planned.places.get(parent)?.acl;
-    const remedy = isOffered && button("Give it the ACL of the parent", adopt, { class: "small" });
-    return exposureWarning(planned, remedy) ?? outcomeOf(planned, planned.path);
-  });
+  const outlook = forecast(plan, (planned) => exposureWarning(planned) ?? outcomeOf(planned, planned.path));
 
   function onAccess() {
     form.element.hidden = access.value !== "entries";

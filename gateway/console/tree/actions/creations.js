@@ -13,6 +13,7 @@ import {
   linesOf,
   ONLY_ME,
   OPEN,
+  OPEN_UNLESS_PROTECTED,
   protects,
   UNCHANGED,
 } from "../../data/acls.js";
@@ -40,12 +41,15 @@ const MARK = { scheme: "digest", id: "unfinished-import:console", perms: "" };
 
 /**
  * Plans the creation of znodes and of their missing ancestors.
- * @param {Copy[]} wanted Parents first. One without an ACL is open, or inherits one in a protected subtree.
- * @param {{ present?: Map<string, Api.TreeNode>, aclAbove?: Entries, ownEntry?: Api.AclEntry }} [options] Znodes that
- *   are `present` stay, unless an interrupted import has left them unfinished. Missing ancestors get `aclAbove` unless
- *   they inherit an ACL. `ownEntry` names a caller who has no identity.
+ * @param {Copy[]} wanted Parents first. One without an ACL is the copy of an open znode: it is open, or inherits an ACL
+ *   in a protected subtree.
+ * @param {object} [options]
+ * @param {boolean} [options.areNew] The znodes are no copies, so those without an ACL are as private as their parents.
+ * @param {Map<string, Api.TreeNode>} [options.present] These stay, unless an interrupted import has left them unfinished.
+ * @param {Entries} [options.aclAbove] For missing ancestors outside of protected subtrees.
+ * @param {Api.AclEntry} [options.ownEntry] Names a caller who has no identity.
  */
-export async function planCreations(wanted, { present, aclAbove, ownEntry } = {}) {
+export async function planCreations(wanted, { areNew, present, aclAbove, ownEntry } = {}) {
   const { places, missing } = await placesAbove(wanted);
   /** @type {Copy[]} */
   const znodes = [...missing.map((path) => ({ path })), ...wanted];
@@ -61,7 +65,9 @@ export async function planCreations(wanted, { present, aclAbove, ownEntry } = {}
   let needsOneTxn = false;
   for (const [at, { path, data = null, encoding, mode, ttl_ms, acl: own }] of znodes.entries()) {
     const parent = places.get(parentOf(path)) ?? {};
-    const inherited = parent.top ? parent.acl && grantsOf(parent.acl) : OPEN;
+    const isBelowPrivate = !parent.acl || isPrivate(parent.acl);
+    const isCopy = !areNew && at >= missing.length;
+    const inherited = parent.top || (isBelowPrivate && !isCopy) ? parent.acl && grantsOf(parent.acl) : OPEN;
     // From a deferred parent, the servers would copy the temporary ACL.
     const fallback = parent.top ? deferred.has(parentOf(path)) && inherited : at < missing.length && aclAbove;
     const acl = own ?? (fallback || undefined);
@@ -75,9 +81,10 @@ export async function planCreations(wanted, { present, aclAbove, ownEntry } = {}
     if (own && (host?.top || host?.isUnsure))
       for (const line of linesOf(beyond(resolved(own), host.acl ?? []))) gains.set(line, gains.get(line) ?? path);
     const isReadable = place.acl && (parent.top ? !isPrivate(place.acl) : isOpen(place.acl));
-    if (isReadable && (!parent.acl || isPrivate(parent.acl))) exposed.push(path);
+    if (isReadable && isBelowPrivate) exposed.push(path);
     if (!acl || !(before || (parents.has(path) && !isGranted(acl, "c")))) {
-      creates.push({ op: "create", path, mode, ttl_ms, data, encoding, acl });
+      const named = acl ?? (isCopy && isBelowPrivate ? OPEN_UNLESS_PROTECTED : undefined);
+      creates.push({ op: "create", path, mode, ttl_ms, data, encoding, acl: named });
       continue;
     }
     deferred.add(path);
@@ -128,8 +135,8 @@ export function gainsWarning({ gains }, remedy) {
   );
 }
 
-/** Warns of znodes that are open below private ones. @param {Plan} plan @param {Child} [remedy] */
-export function exposureWarning({ exposed, places }, remedy) {
+/** Warns of znodes that are open below private ones. @param {Plan} plan */
+export function exposureWarning({ exposed, places }) {
   const [first] = exposed;
   if (!first) return undefined;
   const parent = parentOf(first);
@@ -139,16 +146,11 @@ export function exposureWarning({ exposed, places }, remedy) {
   const protect = manual("using/acls.md#protected-subtrees", "protect the subtree");
   const advice = top
     ? "An ACL of its own counts even in a protected subtree."
-    : h.span(
-        "A private znode does not make its children private. For that, ",
-        protect,
-        ` in the tab ACL of ${parent}.`,
-      );
+    : h.span("To close all znodes below it, ", protect, ` in the tab ACL of ${parent}.`);
   return note(
     "warn",
     h.p(h.strong(`All callers will be able to ${access} ${first}`, more), `, although ${parent} is private.`),
     h.p(advice),
-    remedy,
   );
 }
 

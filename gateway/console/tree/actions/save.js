@@ -10,7 +10,7 @@ import { contentDiff } from "../../ui/diff-view.js";
 import { h } from "../../ui/dom.js";
 import * as format from "../../ui/format.js";
 import { note, notify } from "../../ui/parts.js";
-import { exposureWarning, outcomeOf, planCreations } from "./creations.js";
+import { outcomeOf, planCreations } from "./creations.js";
 
 /** @import { Znode } from "../../api/znodes.js" */
 /** @import { Data } from "../../data/bytes.js" */
@@ -30,11 +30,11 @@ export async function save(path, base, data, options = {}) {
     return "done";
   }
   const warning = before.text !== undefined && breakage(before.text, after.text ?? "");
-  const plan = !base && (await planCreations([{ path }]));
+  const plan = !base && (await planCreations([{ path }], { areNew: true }));
   const body = [
     warning && note("warn", warning),
     plan && note("warn", "The znode does not exist. It is created as a persistent znode."),
-    plan && (exposureWarning(plan) ?? outcomeOf(plan, path)),
+    plan && outcomeOf(plan, path),
     contentDiff(before, after),
     base && h.p({ class: "muted" }, "It is saved only if no other client has changed the value meanwhile."),
   ];

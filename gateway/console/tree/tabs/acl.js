@@ -55,7 +55,7 @@ export function aclTab(root, subject, signal) {
       ? `A part with its own protection keeps its ACLs when those of ${outerTop} are changed. `
       : isTop
         ? "Znodes that are created below without an ACL get the ACL of their parent. "
-        : `Children have their own ACLs, and new ones are open to all callers${isPrivate(acl) ? ", although this znode is private" : ""}. `;
+        : `Children have their own ACLs, and new ones ${isPrivate(acl) ? "get this one unless their creator names another" : "are open to all callers"}. `;
     // The switch opens the form, and moves only when that is saved.
     const toggle = button(
       [h.span({ class: "track" }), outerTop ? "Protect it separately" : PROTECTION],

@@ -81,8 +81,8 @@ pub(crate) struct Create {
     /// For the TTL modes: the znode is deleted after this number of milliseconds without children and changes.
     #[schema(minimum = 1, maximum = 1_099_511_627_775_u64, example = 60_000)]
     pub(super) ttl_ms: Option<u64>,
-    /// ACL of the znode. Default: the parent's ACL in a protected subtree, and elsewhere all permissions for all
-    /// callers.
+    /// ACL of the znode. Default: the parent's ACL if the parent is private or in a protected subtree, and otherwise
+    /// all permissions for all callers.
     pub(super) acl: Option<Vec<AclEntryDocument>>,
     /// Create missing ancestors too.
     #[serde(default)]

@@ -1,7 +1,7 @@
 //! `Digests`: the scheme `digest`, in which callers prove an identity with a name and a password.
 //!
 //! Any client can invent a name and a password. So a digest only gives access to znodes whose ACL contains the digest.
-//! The digest of the super user is the exception: it gives access to all znodes.
+//! The digests of the super user and of the operator are the exceptions: they give access to all znodes.
 
 use quorate_types::{Caller, Identity};
 
@@ -13,25 +13,28 @@ pub struct Digests {
     pub are_allowed: bool,
     /// Digest of the super user.
     pub super_digest: Option<String>,
+    /// Digest of the [operator's password](crate::operator_password), which counts even if the scheme is not allowed.
+    pub operator_digest: Option<String>,
 }
 
 impl Default for Digests {
     fn default() -> Digests {
-        Digests { are_allowed: true, super_digest: None }
+        Digests { are_allowed: true, super_digest: None, operator_digest: None }
     }
 }
 
 impl Digests {
     /// Returns the identities that `NAME:PASSWORD` proves.
     pub fn identities(&self, credentials: &str) -> Vec<Identity> {
-        if !self.are_allowed {
-            return Vec::new();
-        }
         let digest = quorate_tree::acl::digest_identity(credentials);
-        let is_super =
-            self.super_digest.as_ref().is_some_and(|known| is_same_secret(known.as_bytes(), digest.id.as_bytes()));
+        let matches = |known: &Option<String>| {
+            known.as_ref().is_some_and(|known| is_same_secret(known.as_bytes(), digest.id.as_bytes()))
+        };
+        let is_super = matches(&self.operator_digest) || self.are_allowed && matches(&self.super_digest);
         let mut identities = if is_super { Caller::server().identities } else { Vec::new() };
-        identities.push(digest);
+        if self.are_allowed {
+            identities.push(digest);
+        }
         identities
     }
 }

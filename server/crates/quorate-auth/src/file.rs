@@ -92,10 +92,8 @@ pub(super) struct IssuerSettings {
     pub(super) tenant_claim: Option<String>,
     /// What precedes the name of a tenant in that claim. `None` for nothing, or the `/` of a path.
     pub(super) tenant_prefix: Option<String>,
-    /// Whether tokens without a tenant are refused, except for those of operators. `None` if the file does not say.
-    pub(super) tenant_required: Option<bool>,
-    /// Whether `tenant_claim` was added to a file in use.
-    pub(super) is_tenant_claim_new: bool,
+    /// Whether tokens without a tenant are refused, except for those of operators.
+    pub(super) tenant_required: bool,
     /// JSON pointer to the roles in a token.
     pub(super) roles_claim: String,
     /// Patterns of the roles that are kept; `None` for all.
@@ -174,25 +172,6 @@ struct RawGrant {
     tenant: Option<String>,
 }
 
-impl IssuerSettings {
-    /// Whether tokens without a tenant are refused, except for those of operators.
-    pub(super) fn requires_tenant(&self) -> bool {
-        self.tenant_claim.is_some() && self.tenant_required.unwrap_or(!self.takes_over())
-    }
-
-    /// Whether the issuer's callers need no tenant until the next start, because they needed none before the auth file
-    /// was changed, and the file does not say whether they need one now.
-    pub(super) fn takes_over(&self) -> bool {
-        self.is_tenant_claim_new && self.tenant_required.is_none()
-    }
-
-    /// Compares the settings with those that the issuer had before the auth file was changed.
-    pub(super) fn succeed(&mut self, previous: &IssuerSettings) {
-        self.is_tenant_claim_new =
-            self.tenant_claim.is_some() && (previous.tenant_claim.is_none() || previous.is_tenant_claim_new);
-    }
-}
-
 impl AuthFile {
     pub(super) fn read(path: &Path) -> Result<AuthFile, AuthFileError> {
         let text = quorate_text::read_to_string(path).map_err(|error| AuthFileError::new(path, error))?;
@@ -211,7 +190,7 @@ impl AuthFile {
         if !excess.is_empty() {
             return Err(format!("anonymous: callers without a token cannot have the scope {excess}"));
         }
-        let mut warnings: Vec<String> = file.issuer.iter().filter_map(|(name, issuer)| issuer.warning(name)).collect();
+        let mut warnings = Vec::new();
         let issuers = file.issuer.into_iter().map(|(name, issuer)| issuer.complete(name, dir));
         let issuers: Vec<IssuerSettings> = issuers.collect::<Result<_, _>>()?;
         for (index, IssuerSettings { name, issuer, .. }) in issuers.iter().enumerate() {
@@ -240,17 +219,6 @@ impl AuthFile {
 }
 
 impl RawIssuer {
-    fn warning(&self, name: &str) -> Option<String> {
-        if self.scope_required.is_some() || self.scope_prefix.is_some() {
-            return None;
-        }
-        let claim = self.scope_claim.as_ref()?;
-        Some(format!(
-            "issuer.{name}: a token without a scope at {claim} asks for znode:read and znode:write: set scope_required \
-             to true to give it only its grants, or to false if this is meant"
-        ))
-    }
-
     /// Adds the defaults, and validates the settings.
     fn complete(self, name: String, dir: &Path) -> Result<IssuerSettings, String> {
         let is_name_character = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
@@ -315,12 +283,11 @@ impl RawIssuer {
             subject_claims,
             tenant_claim,
             tenant_prefix: self.tenant_prefix,
-            tenant_required: self.tenant_required,
-            is_tenant_claim_new: false,
+            tenant_required: self.tenant_required.unwrap_or(true),
             roles_claim,
             roles,
             scope_claim,
-            scope_required: self.scope_required.unwrap_or(self.scope_prefix.is_some()),
+            scope_required: self.scope_required.unwrap_or(true),
             scope_prefix: self.scope_prefix.unwrap_or_default(),
             scopes,
             lifetime_max,

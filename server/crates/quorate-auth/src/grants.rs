@@ -40,10 +40,6 @@ impl Grants {
         self.0.entry(grant.to.clone()).or_default().push(Arc::new(grant));
     }
 
-    pub(super) fn has(&self, identity: &Identity) -> bool {
-        self.0.contains_key(identity)
-    }
-
     /// Whether a grant puts callers into this tenant.
     pub(super) fn name(&self, tenant: &TenantName) -> bool {
         self.0.values().flatten().any(|grant| grant.tenant() == Some(tenant))

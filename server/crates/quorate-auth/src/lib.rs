@@ -11,6 +11,7 @@
 //! | [`tenant`] | the tenant of a caller, and revoked tokens |
 //! | `authorization` | the headers with a token, a password and a tenant |
 //! | `digests` | the identities of ZooKeeper's scheme `digest` |
+//! | [`operator_password`] | the credential of the super user on a server without an auth file |
 //! | `logins` | which clients have to authenticate |
 //! | `rule_changes`, `held_token` | open streams and connections, which follow changed rules |
 //! | `budget` | limits the cost of the tokens of one connection |
@@ -30,6 +31,7 @@ mod grants;
 mod held_token;
 mod logins;
 mod named_file;
+pub mod operator_password;
 mod rights;
 mod rule_changes;
 mod rules;
@@ -144,7 +146,8 @@ impl VerifiedToken {
     }
 
     /// Returns `ISSUER/SUBJECT`.
-    pub(crate) fn subject(&self) -> &str {
+    #[must_use]
+    pub fn subject(&self) -> &str {
         self.identities.first().map_or("", |identity| identity.id.as_str())
     }
 
@@ -344,11 +347,6 @@ impl Authenticator {
     /// Returns the issuers at which people can sign in to the web console.
     pub fn providers(&self) -> Vec<Provider> {
         self.rules().map(|rules| rules.providers()).unwrap_or_default()
-    }
-
-    /// Returns the issuers whose callers need no tenant only until the next start, because `tenant_claim` is new.
-    pub fn new_tenant_claims(&self) -> Vec<String> {
-        self.rules().map(|rules| rules.new_tenant_claims()).unwrap_or_default()
     }
 
     /// Returns the users of SASL from the file that the auth file names; `None` if it names none.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use quorate_types::{Caller, Scopes, TenantName};
 
 use crate::grants::{Grant, Placement};
-use crate::tenant::{self, TENANT_SCOPES};
+use crate::tenant;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rights {
@@ -53,7 +53,7 @@ impl Rights {
         let is_own = self.administered.is_empty() || self.administered.iter().any(|name| Some(name.as_str()) == tenant);
         let own = if is_own { self.own } else { self.own.intersection(Scopes::ZNODES) };
         let scopes = granted.fold(own, |scopes, grant| scopes.union(grant.scopes));
-        if self.tenants.is_empty() { scopes } else { scopes.intersection(TENANT_SCOPES) }
+        if self.tenants.is_empty() { scopes } else { scopes.intersection(Scopes::OF_TENANTS) }
     }
 
     /// The scopes of the caller before it has chosen among several tenants.

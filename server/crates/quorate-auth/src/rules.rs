@@ -13,7 +13,7 @@ use super::file::{AuthFile, IssuerSettings, SHORT_LIFETIME_MAX};
 use super::grants::Grants;
 use super::named_file::{Faults, NamedFile};
 use super::rule_changes::RuleChanges;
-use super::tenant::{IgnoredTenants, TENANT_SCOPES};
+use super::tenant::IgnoredTenants;
 use super::{AuthFileError, IssuerKeys, Provider, Rights, SaslUsers, TokenError, VerificationBudget, VerifiedToken};
 use crate::tokens::claim_reports::ClaimReports;
 use crate::tokens::claims;
@@ -48,30 +48,18 @@ impl Rules {
         previous: Option<&Arc<Rules>>,
     ) -> Result<Rules, AuthFileError> {
         files.add(path);
-        let AuthFile { hash, anonymous, sasl_users, mut issuers, grants, mut warnings } = AuthFile::read(path)?;
+        let AuthFile { hash, anonymous, sasl_users, issuers, grants, mut warnings } = AuthFile::read(path)?;
         let sasl_users = sasl_users.map(|file| {
             let in_use = previous.into_iter().flat_map(|rules| &rules.sasl_users);
             NamedFile::load(&file, status, faults, in_use, SaslUsers::read_for_server, SaslUsers::salvage)
         });
         let sasl_users = sasl_users.transpose()?;
         warnings.extend(sasl_users.as_ref().and_then(|users| users.current().keytab_warning()));
-        for settings in &mut issuers {
-            let mut earlier = previous.iter().flat_map(|rules| &rules.issuers).map(Issuer::settings);
-            if let Some(earlier) = earlier.find(|earlier| earlier.name == settings.name) {
-                settings.succeed(earlier);
-            }
-        }
         let reports = ClaimReports::new(&issuers);
         let earlier = previous.map_or(&[][..], |rules| &rules.issuers);
         let issuers =
             issuers.into_iter().map(|settings| Issuer::load(settings, data_dir, status, faults, files, earlier));
         let issuers = issuers.collect::<Result<Vec<Issuer>, _>>()?;
-        for IssuerSettings { name, .. } in issuers.iter().map(Issuer::settings).filter(|issuer| issuer.takes_over()) {
-            warnings.push(format!(
-                "issuer.{name}: tenant_claim is new: until the next start, callers without a tenant are accepted as \
-                 before; set tenant_required to false to go on so, or to true to refuse them now"
-            ));
-        }
         let verified = previous.map(|rules| VerifiedTokens::successor_of(&rules.verified)).unwrap_or_default();
         let long_lived = previous.map(|rules| Arc::clone(&rules.long_lived)).unwrap_or_default();
         Ok(Rules { hash, anonymous, sasl_users, warnings, issuers, grants, verified, long_lived, reports })
@@ -80,11 +68,6 @@ impl Rules {
     /// Whether a caller can be in this tenant.
     pub(super) fn has_callers_in(&self, tenant: &TenantName) -> bool {
         self.issuers.iter().any(|issuer| issuer.settings().tenant_claim.is_some()) || self.grants.name(tenant)
-    }
-
-    pub(super) fn new_tenant_claims(&self) -> Vec<String> {
-        let issuers = self.issuers.iter().map(Issuer::settings);
-        issuers.filter(|issuer| issuer.takes_over()).map(|issuer| issuer.name.clone()).collect()
     }
 
     pub(super) fn providers(&self) -> Vec<Provider> {
@@ -133,19 +116,16 @@ impl Rules {
         tasks
     }
 
-    /// Returns the rights of a caller without a token. Only a certificate and SASL prove an identity then. A principal
-    /// of Kerberos also needs a grant, because a realm has many who are not users of this ensemble.
+    /// Returns the rights of a caller without a token: `anonymous`, and the grants of its certificate and its SASL login.
+    /// A CA or a Kerberos realm vouches for many who are no users of this ensemble. Users with a password are named one
+    /// by one, so they also get the scopes for znodes.
     pub(super) fn rights_without_token(&self, identities: &[Identity]) -> Rights {
-        let is_proven = |identity: &&Identity| match identity.scheme.as_str() {
-            "x509" => true,
-            "sasl" => {
-                let with_kerberos = self.sasl_users().filter(|users| users.kerberos.is_some());
-                with_kerberos.is_none_or(|users| users.password(&identity.id).is_some()) || self.grants.has(identity)
-            }
-            _ => false,
+        let has_password = |Identity { scheme, id }: &Identity| {
+            scheme == "sasl" && self.sasl_users().is_some_and(|users| users.password(id).is_some())
         };
-        let mut proven = identities.iter().filter(is_proven).peekable();
-        let own = if proven.peek().is_some() { self.anonymous.union(Scopes::ZNODES) } else { self.anonymous };
+        let own =
+            if identities.iter().any(has_password) { self.anonymous.union(Scopes::ZNODES) } else { self.anonymous };
+        let proven = identities.iter().filter(|identity| matches!(identity.scheme.as_str(), "x509" | "sasl"));
         Rights::new(own, self.grants.of(proven))
     }
 
@@ -233,7 +213,7 @@ impl Rules {
         token.rights = self.rights_of_token(&self.issuers[issuer], &token.identities, token.rights.own, claimed)?;
         let scopes = token.rights.scopes();
         if token.rights.tenants.is_empty() && !token.rights.is_placed_by_grant() {
-            if self.issuers[issuer].settings().tenant_claim.is_some() && TENANT_SCOPES.contains(scopes) {
+            if self.issuers[issuer].settings().tenant_claim.is_some() && Scopes::OF_TENANTS.contains(scopes) {
                 self.reports.report_missing_tenant(&token);
             }
             token.ignored_tenants = IgnoredTenants::new(claims::minted_tenants(&content.claims));

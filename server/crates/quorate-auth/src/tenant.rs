@@ -12,9 +12,6 @@ use quorate_types::{Scopes, TenantName, TenantState};
 use super::{Rights, TokenError, VerifiedToken};
 use crate::tokens::claims;
 
-/// The scopes that a caller can have in a tenant. The others concern all tenants.
-pub(super) const TENANT_SCOPES: Scopes = Scopes::ZNODES.union(Scopes::TENANT_ADMIN);
-
 /// Maximum number of tenants that an error lists. Their names have to fit into the metadata of a gRPC status.
 const LISTED_MAX: usize = 32;
 

@@ -111,6 +111,7 @@ impl Signer {
         let mut header = json!({"alg": self.algorithm(), "typ": "JWT", "kid": self.algorithm()});
         let now = claims::now();
         let mut claims = json!({"iss": "test", "sub": "me", "aud": "quorate", "iat": now, "exp": now + 600});
+        claims["scope"] = json!("znode:read znode:write");
         for (part, changes) in [(&mut header, header_changes), (&mut claims, claim_changes)] {
             let part = part.as_object_mut().unwrap();
             part.extend(changes.as_object().unwrap().clone());

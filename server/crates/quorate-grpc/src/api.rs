@@ -50,6 +50,8 @@ pub struct Api {
     reflection: Reflection,
     snapshots: Arc<SnapshotFiles>,
     opened_sessions: OpenedSessions,
+    /// See [`Router::forwarded_caller`].
+    forwarded_caller: Arc<Caller>,
     /// `None` on a server without an auth file.
     authentication: Option<Arc<Authentication>>,
 }
@@ -61,6 +63,7 @@ impl Api {
         let started = Instant::now();
         let reflection = Reflection::new();
         let snapshots = Arc::new(SnapshotFiles::new(snapshots, config.backup_label, handles.flow.read_timeout()));
+        let forwarded_caller = Arc::new(Caller { scopes: config.logins.scopes(&[]), ..Caller::anonymous() });
         let config = Arc::new(config);
         let opened_sessions = OpenedSessions::default();
         Api {
@@ -71,6 +74,7 @@ impl Api {
             reflection,
             snapshots,
             opened_sessions,
+            forwarded_caller,
             authentication: None,
         }
     }
@@ -226,6 +230,7 @@ impl Api {
             network,
             subscribers: self.subscribers.clone(),
             caller,
+            forwarded_caller: Arc::clone(&self.forwarded_caller),
             authenticator,
             origin: self.handles.inbox.origin(api_name(connection.peer()), connection.peer()),
             connection,

@@ -52,7 +52,6 @@ pub(super) async fn read_status(router: &Router, call: &Call) -> Result<(v1::Sta
     let (mut response, members) = tokio::try_join!(status, members)?;
     response.members = add_missing_addresses(members.members, config);
     response.uptime_ms = u64::try_from(Instant::now().duration_since(*started).as_millis()).unwrap_or(u64::MAX);
-    response.new_tenant_claims = router.auth_file().new_tenant_claims();
     response.time_ms = unix_ms(SystemTime::now());
     let own = u32::from(handles.published.header().server.0);
     let is_serving = response.serving;
@@ -99,9 +98,10 @@ async fn who_am_i(incoming: IncomingCall<'_>) -> Answer {
 }
 
 async fn list_providers(incoming: IncomingCall<'_>) -> Answer {
-    let providers = incoming.router.auth_file().providers();
+    let auth_file = incoming.router.auth_file();
     let handler = async move |_: Call, v1::ListProvidersRequest {}: v1::ListProvidersRequest| {
-        Ok(v1::ListProvidersResponse { providers: providers.into_iter().map(provider).collect() })
+        let providers = auth_file.providers().into_iter().map(provider).collect();
+        Ok(v1::ListProvidersResponse { providers, has_auth_file: auth_file.is_enabled() })
     };
     incoming.unary(handler).await
 }
@@ -131,21 +131,25 @@ fn unix_ms(time: SystemTime) -> u64 {
 
 async fn snapshot(incoming: IncomingCall<'_>) -> Answer {
     let handles = Arc::clone(&incoming.router.handles);
-    let files = Arc::clone(&incoming.router.snapshots);
+    let router = incoming.router;
     let handler = async move |call: Call, request: v1::SnapshotRequest| {
         check_caller(&LocalOp::Snapshot.into(), "snapshot", &call, handles.audit.as_ref())?;
-        files.send(&handles.inbox, &handles.published, &call, request).await
+        let parts = router.snapshots.send(&handles.inbox, &handles.published, &call, request).await?;
+        // The snapshot may be of a later state than the request, with a znode that has become private since.
+        router.check_operator(&call).await?;
+        Ok(parts)
     };
     incoming.stream(handler).await
 }
 
 async fn report_backup(incoming: IncomingCall<'_>) -> Answer {
     let handles = Arc::clone(&incoming.router.handles);
-    let has_scopes = incoming.router.authenticator.is_some();
+    let router = incoming.router;
     let handler = async move |call: Call, v1::ReportBackupRequest {}: v1::ReportBackupRequest| {
         check_caller(&LocalOp::Snapshot.into(), "snapshot", &call, handles.audit.as_ref())?;
-        // Without an auth file every caller has the scope, and only the root's ACL says who may take backups.
-        if !has_scopes {
+        router.check_operator(&call).await?;
+        // Without an auth file every caller has the scope, and the ACLs say who may take backups.
+        if router.authenticator.is_none() {
             let root = convert::check_access(v1::CheckAccessRequest { path: "/".to_owned(), options: None });
             let access = route::call_replica(&handles, &call, root, response::check_access).await?;
             if Perms(access.perms) != Perms::ALL {

@@ -21,14 +21,19 @@ use quorate_runtime::handles::Handles;
 use quorate_runtime::telemetry::metrics::Metrics;
 use quorate_runtime::telemetry::metrics::callers::Proof;
 use quorate_sync::Mutex;
-use quorate_types::{Caller, Code, Error, Identity, Origin, TenantName};
+use quorate_tree::describe_grant;
+use quorate_types::{Caller, Code, Error, Identity, Origin, Scopes, TenantName};
 use tonic::Status;
 
 use super::api::api_name;
 use super::error;
 
-/// Header that marks the calls that a gateway passes on for its clients.
+/// Header that marks the calls that a gateway passes on for its clients, if it relies on the servers to verify tokens.
+/// A server without an auth file refuses them.
 pub(super) const FORWARDED: HeaderName = HeaderName::from_static("quorate-forwarded");
+
+/// Header that marks the calls of a gateway's clients for servers with and without an auth file.
+const PROXIED: HeaderName = HeaderName::from_static("quorate-proxied");
 
 /// Header with the address of such a client. The options of a request are not read if its credentials are refused.
 const FORWARDED_FOR: HeaderName = HeaderName::from_static("quorate-forwarded-for");
@@ -65,6 +70,9 @@ impl Credentials {
 pub(super) enum CredentialError {
     #[error("this server requires a token: send it in the header `authorization: Bearer TOKEN`")]
     Missing,
+    /// With the description of a grant.
+    #[error("your certificate has no scope: send a token, or have an operator add {0}")]
+    NotGranted(String),
     #[error(transparent)]
     Header(#[from] HeaderError),
     #[error(transparent)]
@@ -80,6 +88,7 @@ impl CredentialError {
         let code = match self {
             CredentialError::Token(refused) => refused.code(),
             CredentialError::Missing | CredentialError::Header(_) | CredentialError::OtherCaller => Code::AuthFailed,
+            CredentialError::NotGranted(_) => Code::NoAuth,
             CredentialError::OtherRights => Code::Unavailable,
         };
         Error::new(code, self.to_string())
@@ -90,6 +99,7 @@ impl CredentialError {
         match self {
             CredentialError::Token(refused) => refused.name(),
             CredentialError::Missing
+            | CredentialError::NotGranted(_)
             | CredentialError::Header(_)
             | CredentialError::OtherCaller
             | CredentialError::OtherRights => None,
@@ -99,7 +109,7 @@ impl CredentialError {
     /// Returns the reason in metrics and in the audit log.
     fn reason(&self) -> &'static str {
         match self {
-            CredentialError::Missing => "missing",
+            CredentialError::Missing | CredentialError::NotGranted(_) => "missing",
             CredentialError::Header(_) => "malformed",
             CredentialError::Token(refused) => refused.reason(),
             CredentialError::OtherCaller => "other_caller",
@@ -183,7 +193,7 @@ impl CallAuthenticator {
     }
 
     async fn try_authenticate(&self, headers: &HeaderMap) -> Result<Credentials, CredentialError> {
-        let is_forwarded = headers.contains_key(FORWARDED);
+        let is_forwarded = is_forwarded(headers);
         let requested = requested_tenant(headers)?;
         let credentials = if let Some(password) = basic_credentials(headers) {
             self.with_password(&password, is_forwarded, requested)?
@@ -236,11 +246,16 @@ impl CallAuthenticator {
     /// Returns the rights that these identities give to a caller without a token.
     ///
     /// # Errors
-    /// [`CredentialError::Missing`] if they give no scope. The super user needs none.
+    /// If they give no scope. The super user needs none.
     pub(super) fn rights_without_token(&self, identities: &[Identity]) -> Result<Rights, CredentialError> {
         let rights = self.shared.authenticator.rights_without_token(identities);
         let is_super = identities.iter().any(|identity| identity.scheme == "super");
-        if rights.scopes().is_empty() && !is_super { Err(CredentialError::Missing) } else { Ok(rights) }
+        // A caller in several tenants has its scopes once it has chosen one.
+        let has_scope = !rights.scopes().is_empty() || rights.grants.iter().any(|grant| !grant.scopes.is_empty());
+        if has_scope || is_super {
+            return Ok(rights);
+        }
+        Err(describe_grant(identities, Scopes::ZNODES).map_or(CredentialError::Missing, CredentialError::NotGranted))
     }
 
     pub(super) fn auth_file(&self) -> &Authenticator {
@@ -335,6 +350,11 @@ impl CallAuthenticator {
         }
         Ok(credentials)
     }
+}
+
+/// Whether a gateway makes the call for a client, who then has none of the identities of the connection.
+pub(super) fn is_forwarded(headers: &HeaderMap) -> bool {
+    headers.contains_key(FORWARDED) || headers.contains_key(PROXIED)
 }
 
 /// Returns the address of a gateway's client. It proves nothing.

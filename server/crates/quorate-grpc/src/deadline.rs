@@ -60,9 +60,8 @@ pub(super) fn idempotency_of(method: Method) -> Idempotency {
         | Method::Session(Session::Channel)
         | Method::Cluster(Cluster::Reconfigure | Cluster::Restore)
         | Method::Takeover(Takeover::TakeOver | Takeover::ReturnToZooKeeper | Takeover::EndTakeover)
-        | Method::Tenant(Tenant::CreateTenant | Tenant::UpdateTenant | Tenant::DeleteTenant | Tenant::RevokeTokens) => {
-            Idempotency::Write
-        }
+        | Method::Tenant(Tenant::CreateTenant | Tenant::UpdateTenant | Tenant::DeleteTenant)
+        | Method::Tenant(Tenant::RevokeTokens | Tenant::RevokeLeakedToken) => Idempotency::Write,
         Method::Session(Session::Open | Session::Close | Session::EndSession)
         | Method::Lock(Lock::Acquire | Lock::Release) => Idempotency::RepeatableWrite,
         Method::Znode(Znode::Get | Znode::Exists | Znode::ListChildren | Znode::GetAcl | Znode::MultiRead)
@@ -76,7 +75,7 @@ pub(super) fn idempotency_of(method: Method) -> Idempotency {
         | Method::Cluster(Cluster::ListProviders | Cluster::Digest | Cluster::Snapshot | Cluster::ReportBackup)
         | Method::Monitor(Monitor::ListServers | Monitor::GetLoad | Monitor::ListEvents)
         | Method::Takeover(Takeover::GetTakeover)
-        | Method::Tenant(Tenant::GetTenant | Tenant::ListTenants) => Idempotency::Read,
+        | Method::Tenant(Tenant::GetTenant | Tenant::ListTenants | Tenant::ListRevocations) => Idempotency::Read,
     }
 }
 

@@ -15,7 +15,7 @@ use tonic::Status;
 use tonic::metadata::MetadataValue;
 
 use super::convert::{ParsedRequest, Refusal, ReplyContext};
-use super::credentials::{Credentials, FORWARDED};
+use super::credentials::{Credentials, is_forwarded};
 use super::error::{self, Idempotency};
 use super::exchange::{Exchange, StreamHandler};
 use super::link::{Link, NetworkLink};
@@ -158,7 +158,7 @@ impl<'a> IncomingCall<'a> {
         // depend on each other, so they are refused one by one. Other operations are delayed, because later ones may
         // depend on them. Watches are delayed, too: after a refusal, the client would only repeat them at another
         // server.
-        let refuses_excess = H::CARRIES_CALLS && self.headers.contains_key(FORWARDED);
+        let refuses_excess = H::CARRIES_CALLS && is_forwarded(&self.headers);
         // The server's own gateway has Channels on each thread, and limits them itself. If they counted, the number of
         // cores would decide how many streams are left for a tenant.
         let link = self.link();

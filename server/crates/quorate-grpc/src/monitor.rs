@@ -63,7 +63,8 @@ async fn get_load(incoming: IncomingCall<'_>) -> Answer {
 }
 
 async fn list_events(incoming: IncomingCall<'_>) -> Answer {
-    let handles = &incoming.router.handles;
+    let router = incoming.router;
+    let handles = &router.handles;
     let handler = async move |call: Call, request: v1::ListEventsRequest| {
         let top = match request.path.is_empty() {
             true => None,
@@ -73,7 +74,8 @@ async fn list_events(incoming: IncomingCall<'_>) -> Answer {
         if top.is_none() || check_scope(&LocalOp::Sync.into(), &call.caller).is_err() {
             check_caller(&list_sessions(), "events", &call, handles.audit.as_ref())?;
         }
-        let response = monitor::events(handles, &request, &call.caller, call.deadline_ms).await;
+        let is_operator = router.check_operator(&call).await.is_ok();
+        let response = monitor::events(handles, &request, &call.caller, is_operator, call.deadline_ms).await;
         let mut response = response.ok_or_else(shutting_down)?;
         if let Some(top) = top {
             releases::add(&mut response, top, &request, handles, &call).await?;

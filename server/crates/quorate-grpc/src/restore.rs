@@ -3,6 +3,7 @@
 //! into a tenant, the last step is repeated for each part of the tenant's znodes.
 
 mod open_restore;
+mod widened_subtrees;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,11 +17,13 @@ use quorate_storage::{SnapshotFooter, SnapshotHeader, SnapshotParser, SnapshotPa
 use quorate_tree::strip_timeline;
 use quorate_types::limits::RESTORE_CHUNK_BYTES_MAX;
 use quorate_types::{
-    Caller, Code, Error, Origin, Path, Reply, Request, Restore, RestoreTarget, TenantName, Update, Zxid,
+    Caller, Code, Error, Inspection, LocalOp, Origin, Path, Reply, Request, Restore, RestoreTarget, TenantName, Update,
+    Zxid,
 };
 use tonic::Status;
 
 use self::open_restore::OpenRestore;
+use self::widened_subtrees::WidenedSubtrees;
 use super::convert::{self, Refusal};
 use super::error::{self, Idempotency};
 use super::options::Call;
@@ -38,6 +41,7 @@ struct RestoreUpload {
     origin: Option<Arc<Origin>>,
     deadline_ms: u64,
     force_cluster: bool,
+    allows_wider_access: bool,
     /// See [`crate::Config::backup_label`].
     label: u64,
     /// `None` to restore the whole state.
@@ -75,6 +79,7 @@ pub(super) async fn restore(
         origin: call.origin.audited(),
         deadline_ms: call.deadline_ms,
         force_cluster: false,
+        allows_wider_access: false,
         label,
         parser: SnapshotParser::default(),
         backup_zxid: Zxid::ZERO,
@@ -115,17 +120,27 @@ impl RestoreUpload {
             return Err(refused("piece", detail));
         }
         self.send_rest().await?;
+        let widened = self.find_wider_access(id).await?;
+        if !widened.is_empty() && !self.allows_wider_access {
+            return Err(refused("piece", widened.refusal()));
+        }
         let digest = footer.digest.wrapping_sub(self.timeline_digest);
         let zxid = self.finish(id, digest).await?;
         if let Some(open) = self.open.take() {
             open.on_finished();
         }
         let header = Some(route::reply_header(&self.handles.published.header()));
-        Ok(v1::RestoreResponse { header, zxid: zxid.0, backup_zxid: self.backup_zxid.0 })
+        Ok(v1::RestoreResponse {
+            header,
+            zxid: zxid.0,
+            backup_zxid: self.backup_zxid.0,
+            warnings: widened.into_warnings(),
+        })
     }
 
     fn take_head(&mut self, head: &v1::RestoreHead) -> Result<(), Status> {
-        let v1::RestoreHead { force_cluster, tenant, from } = head;
+        let v1::RestoreHead { force_cluster, tenant, from, allow_wider_access } = head;
+        self.allows_wider_access = *allow_wider_access;
         self.force_cluster = *force_cluster;
         if !tenant.is_empty() {
             let tenant = TenantName::new(tenant).map_err(|error| refused("tenant", error.detail()))?;
@@ -171,6 +186,10 @@ impl RestoreUpload {
         let backup = if target.is_some() { Zxid::ZERO } else { self.backup_zxid };
         let begun = OpenRestore::begin(&self.handles, self.request_for(Restore::Begin { backup })).await;
         self.open = Some(begun.map_err(|(error, zxid)| self.failure(error, zxid, false))?);
+        // Only now is this server's state known to be current.
+        if !self.force_cluster {
+            self.inspect(Inspection::BackupOrigin(header.config.clone())).await?;
+        }
         match target {
             // The first chunk of a restore into a tenant is the target, not content.
             Some(target) => self.send_chunk(target).await,
@@ -200,6 +219,28 @@ impl RestoreUpload {
         self.send_step(Restore::Chunk { id, index: self.chunks, bytes }).await?;
         self.chunks += 1;
         Ok(())
+    }
+
+    /// Compares the current ACLs with those of the backup, which this server has collected.
+    async fn find_wider_access(&self, id: Zxid) -> Result<WidenedSubtrees, Status> {
+        let mut widened = WidenedSubtrees::default();
+        let mut next = Some(0);
+        while let Some(from) = next {
+            let Reply::WiderAccess(found) = self.inspect(Inspection::WiderAccess { id, from }).await? else {
+                return Err(error::plain(&convert::unexpected_reply()));
+            };
+            next = found.next;
+            widened.extend(found.subtrees);
+        }
+        Ok(widened)
+    }
+
+    /// Asks with the rights of the server, because the caller was admitted to the restore.
+    async fn inspect(&self, inspection: Inspection) -> Result<Reply, Status> {
+        let request = Request::new(LocalOp::Inspect(inspection), Arc::new(Caller::server()));
+        let Answer { zxid, response } =
+            self.handles.inbox.call(Request { deadline_ms: self.deadline_ms, ..request }).await;
+        response.map_err(|error| self.failure(error, zxid, false))
     }
 
     /// Sends the last step, for a tenant once for each part of its znodes. Returns the zxid of the last txn.

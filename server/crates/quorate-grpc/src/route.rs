@@ -17,11 +17,11 @@ use quorate_runtime::client_origin::ClientOrigin;
 use quorate_runtime::handles::Handles;
 use quorate_runtime::published::Header;
 use quorate_runtime::telemetry::slow::LoggedOp;
-use quorate_types::{Caller, Zxid};
+use quorate_types::{Caller, Inspection, LocalOp, Zxid};
 use tonic::Status;
 
 use super::convert::{self, ParsedRequest, Refusal, ReplyContext};
-use super::credentials::{CallAuthenticator, Credentials, FORWARDED};
+use super::credentials::{CallAuthenticator, Credentials, FORWARDED, is_forwarded};
 use super::error::{self, Idempotency};
 use super::incoming_call::{Inbound, IncomingCall};
 use super::link::Network;
@@ -45,6 +45,8 @@ pub(super) struct Router {
     pub(super) connection: Connection,
     /// The client of this connection.
     pub(super) caller: Arc<Caller>,
+    /// The clients of a gateway, on a server without an auth file.
+    pub(super) forwarded_caller: Arc<Caller>,
     /// `None` on a server without an auth file, where each call is made by the client of its connection.
     pub(super) authenticator: Option<Arc<CallAuthenticator>>,
     pub(super) origin: ClientOrigin,
@@ -116,12 +118,23 @@ impl Router {
         }
     }
 
-    /// Returns the client of the connection, with the digest of the name and the password in the headers.
+    /// Returns the client of the connection or of its gateway, with the digest of the name and the password in the
+    /// headers.
     fn caller_without_token(&self, headers: &HeaderMap) -> Arc<Caller> {
-        let Some(credentials) = basic_credentials(headers) else { return Arc::clone(&self.caller) };
-        let mut caller = Caller::clone(&self.caller);
+        let client = if is_forwarded(headers) { &self.forwarded_caller } else { &self.caller };
+        let Some(credentials) = basic_credentials(headers) else { return Arc::clone(client) };
+        let mut caller = Caller::clone(client);
         caller.identities.extend(self.config.digests.identities(&credentials));
         Arc::new(caller)
+    }
+
+    /// Checks that the ACLs let the caller act as an operator, where they decide that. Scopes are checked elsewhere.
+    pub(super) async fn check_operator(&self, call: &Call) -> Result<(), Status> {
+        if self.authenticator.is_some() {
+            return Ok(());
+        }
+        let parsed = Ok(ParsedRequest::new(LocalOp::Inspect(Inspection::Operator), None));
+        replica_reply(&self.handles, call, parsed).await.map(drop)
     }
 }
 

@@ -1,5 +1,7 @@
 //! `TenantService`: tenants, their limits, and revoked tokens. Only servers with an auth file have tenants.
 
+mod revocations;
+
 use std::sync::Arc;
 
 use quorate_proto::rpc::{RequestMessage, TenantMethod};
@@ -36,7 +38,9 @@ pub(super) async fn serve(method: TenantMethod, call: IncomingCall<'_>) -> Answe
             change(call, convert::update_tenant, response).await
         }
         TenantMethod::DeleteTenant => call.request(convert::delete_tenant, convert::delete_tenant_response).await,
-        TenantMethod::RevokeTokens => request(call, convert::revoke_tokens, convert::revoke_tokens_response).await,
+        TenantMethod::RevokeTokens => revocations::revoke(call).await,
+        TenantMethod::RevokeLeakedToken => revocations::revoke_leaked(call).await,
+        TenantMethod::ListRevocations => revocations::list(call).await,
     }
 }
 

@@ -75,11 +75,18 @@ impl Api {
 
 impl Relocation {
     /// `settings` has the addresses of this server in its settings.
-    pub fn new(settings: &MemberAddress, grpc: Listeners, http: Listeners, zookeeper: Listeners) -> Relocation {
+    pub fn new(
+        settings: &MemberAddress,
+        grpc: Listeners,
+        http: Listeners,
+        zookeeper: Listeners,
+        zookeeper_tls: Listeners,
+    ) -> Relocation {
         let apis = vec![
             Api::new("gRPC", |address| &address.grpc, settings, grpc),
             Api::new("HTTP", |address| &address.http, settings, http),
             Api::new("ZooKeeper", |address| &address.zookeeper, settings, zookeeper),
+            Api::new("ZooKeeper with TLS", |address| &address.zookeeper_tls, settings, zookeeper_tls),
         ];
         Relocation { apis: Arc::new(apis) }
     }

@@ -1,4 +1,4 @@
-//! Parses and formats `server.N=HOST:PORT:PORT:ROLE;CLIENTS`: the lines of ZooKeeper's configuration, of its
+//! Parses and formats `server.N=HOST:PORT:PORT:ROLE;CLIENTS;TLS_CLIENTS`: the lines of ZooKeeper's configuration, of its
 //! `/zookeeper/config` znode, and of its reconfig requests.
 //!
 //! ZooKeeper's servers have one port for other servers, and one for elections. Quorate uses the first port for both.
@@ -25,6 +25,8 @@ pub struct ServerLine {
     pub is_observer: bool,
     /// Address for ZooKeeper's clients, if the line has one.
     pub client_address: Option<ClientAddress>,
+    /// The same for clients with TLS.
+    pub tls_client_address: Option<ClientAddress>,
     /// Further addresses of the same server.
     pub other_addresses: Vec<String>,
 }
@@ -48,6 +50,7 @@ impl ServerLine {
         id.record_in(MemberAddress {
             peer: join(&self.host, self.port),
             zookeeper: self.client_address.as_ref().map(format_address).unwrap_or_default(),
+            zookeeper_tls: self.tls_client_address.as_ref().map(format_address).unwrap_or_default(),
             zookeeper_election_port: self.election_port.unwrap_or_default().into(),
             ..MemberAddress::default()
         })
@@ -66,9 +69,9 @@ pub fn format_members(members: &Members, address: impl Fn(ServerId, &Member) -> 
         };
         let Some(address) = address(*server, member) else { continue };
         let id = ZooKeeperId::of(*server, Some(&address));
-        let MemberAddress { peer, zookeeper, zookeeper_election_port, .. } = address;
-        let clients = if zookeeper.is_empty() { String::new() } else { format!(";{zookeeper}") };
-        let line = format!("{peer}:{zookeeper_election_port}:{role}{clients}");
+        let MemberAddress { peer, zookeeper, zookeeper_tls, zookeeper_election_port, .. } = address;
+        let line = format!("{peer}:{zookeeper_election_port}:{role};{zookeeper};{zookeeper_tls}");
+        let line = line.trim_end_matches(';');
         // In the format of Quorate's first release, the ids are Quorate's, not ZooKeeper's.
         for (text, id) in [(&mut formatted.lines, id.0), (&mut formatted.first_release, server.0.into())] {
             writeln!(text, "server.{id}={line}").expect("writing to a string does not fail");
@@ -87,11 +90,12 @@ pub fn parse_addresses(text: &[u8]) -> BTreeMap<ServerId, MemberAddress> {
     std::str::from_utf8(text).unwrap_or_default().lines().filter_map(address).collect()
 }
 
-/// Parses `host:quorumPort:electionPort[|host:port:port..][:role][;[address:]clientPort]`.
+/// Parses `host:quorumPort:electionPort[|host:port:port..][:role][;[[address:]port][;[address:]tlsPort]]`.
 pub fn parse_server(spec: &str) -> Result<ServerLine, String> {
-    let (addresses, client) =
-        spec.split_once(';').map_or((spec, None), |(addresses, client)| (addresses, Some(client)));
-    let mut addresses = addresses.split('|');
+    let mut parts = spec.splitn(3, ';');
+    let mut addresses = parts.next().unwrap_or_default().split('|');
+    let mut next_client_address =
+        || parts.next().filter(|client| !client.trim().is_empty()).map(parse_client_address).transpose();
     let first = split_fields(addresses.next().unwrap_or_default());
     let [host, port, rest @ ..] = &first[..] else {
         return Err("it must be HOST:PORT:PORT".to_owned());
@@ -122,7 +126,8 @@ pub fn parse_server(spec: &str) -> Result<ServerLine, String> {
         port: parse_port(port)?,
         election_port,
         is_observer,
-        client_address: client.filter(|client| !client.trim().is_empty()).map(parse_client_address).transpose()?,
+        client_address: next_client_address()?,
+        tls_client_address: next_client_address()?,
         other_addresses,
     })
 }
@@ -172,6 +177,7 @@ mod tests {
             election_port: Some(3888),
             is_observer: false,
             client_address: None,
+            tls_client_address: None,
             other_addresses,
         }
     }
@@ -190,6 +196,10 @@ mod tests {
         check("a:2888:3888;[::]:2181", ServerLine { client_address: client(None), ..server_line("a") });
         check("a:2888:3888;[0:0:0:0:0:0:0:0]:2181", ServerLine { client_address: client(None), ..server_line("a") });
         check("a:2888:3888;[::1]:2181", ServerLine { client_address: client(Some("[::1]")), ..server_line("a") });
+        check("a:2888:3888;;2181", ServerLine { tls_client_address: client(None), ..server_line("a") });
+        let both =
+            ServerLine { client_address: client(Some("b")), tls_client_address: client(Some("c")), ..server_line("a") };
+        check("a:2888:3888:participant;b:2181;c:2181", both);
         let other_addresses = vec!["b:2889:3889:observer".to_owned()];
         check(
             "a:2888:3888|b:2889:3889:observer",
@@ -228,6 +238,16 @@ mod tests {
         let read = parse_addresses(format!("{expected}version=7").as_bytes());
         let known = members.servers.iter().filter_map(|(server, member)| Some((*server, address(*server, member)?)));
         assert_eq!(read, known.collect());
+    }
+
+    #[test]
+    fn lines_keep_the_address_for_tls() {
+        for clients in [";a:2181;a:2281", ";;a:2281"] {
+            let line = format!("a:1:2:participant{clients}");
+            let address = parse_server(&line).unwrap().address(ZooKeeperId(1));
+            let formatted = format_members(&Members::founding([ServerId(1)]), |_, _| Some(address.clone()));
+            assert_eq!(formatted.lines, format!("server.1={line}\n"));
+        }
     }
 
     #[test]

@@ -50,6 +50,8 @@ pub struct PeerTlsFiles {
     pub key: Store,
     /// CA certificate that all servers trust.
     pub ca: Store,
+    /// Replaces `ca` for the servers that connect to this one.
+    pub caller_ca: Option<Store>,
     pub name_check: NameCheck,
     /// Whether the common name counts as the host name if a certificate has no subjectAltName, as in ZooKeeper.
     pub accepts_common_name: bool,
@@ -61,8 +63,8 @@ struct Endpoints {
     connector: TlsConnector,
     acceptor: TlsAcceptor,
     verifier: Arc<ServerVerifier>,
-    /// Whether `verifier` also applies to servers that connect: see [`NameCheck::Mutual`].
-    verifies_callers: bool,
+    /// For the host names of servers that connect; `None` without [`NameCheck::Mutual`].
+    caller_verifier: Option<Arc<ServerVerifier>>,
     /// The certificate of this server, and its intermediate certificates.
     chain: Arc<[CertificateDer<'static>]>,
     /// A lasting [`Defect`] of that certificate, with the name of its file.
@@ -113,14 +115,10 @@ impl PeerTlsFiles {
 
     /// `versions` are those of outgoing connections.
     fn endpoints(&self, versions: &[&'static SupportedProtocolVersion]) -> Result<Endpoints, TlsError> {
-        let clients = Some(ClientVerification { ca: self.ca.clone(), is_required: true });
+        let clients = Some(ClientVerification { ca: self.ca_of_callers().clone(), is_required: true });
         let server_files = TlsFiles { cert: self.cert.clone(), key: self.key.clone(), clients };
         let server = server_files.server_config(&tls::PEERS)?;
-        let verifier = Arc::new(ServerVerifier {
-            trusted: TrustedCertificates::load(&self.ca)?,
-            checks_dialed_host: self.name_check != NameCheck::Off,
-            accepts_common_name: self.accepts_common_name,
-        });
+        let verifier = self.verifier(&self.ca)?;
         let chain = self.cert.certificates()?;
         let mut client = ClientConfig::builder_with_provider(tls::provider())
             .with_protocol_versions(versions)
@@ -131,11 +129,24 @@ impl PeerTlsFiles {
             .map_err(|error| files::key_pair_error(&self.cert, &self.key, error))?;
         client.alpn_protocols = vec![tls::H2.to_vec()];
         let verifies_callers = self.name_check == NameCheck::Mutual;
+        let caller_verifier = verifies_callers.then(|| self.verifier(self.ca_of_callers())).transpose()?;
         let defect = Defect::find(&chain, &verifier.trusted).filter(|defect| !defect.depends_on_time());
         let defect = defect.map(|defect| format!("{}: {defect}", self.cert.path.display()));
         let connector = Arc::new(client).into();
         let acceptor = Arc::new(server).into();
-        Ok(Endpoints { connector, acceptor, verifier, verifies_callers, chain: chain.into(), defect })
+        Ok(Endpoints { connector, acceptor, verifier, caller_verifier, chain: chain.into(), defect })
+    }
+
+    fn ca_of_callers(&self) -> &Store {
+        self.caller_ca.as_ref().unwrap_or(&self.ca)
+    }
+
+    fn verifier(&self, ca: &Store) -> Result<Arc<ServerVerifier>, TlsError> {
+        Ok(Arc::new(ServerVerifier {
+            trusted: TrustedCertificates::load(ca)?,
+            checks_dialed_host: self.name_check != NameCheck::Off,
+            accepts_common_name: self.accepts_common_name,
+        }))
     }
 
     /// Keeps a good certificate in place of one with a defect. Also returns what an operator has to know.
@@ -162,14 +173,14 @@ impl PeerTlsFiles {
     /// Checks that the authority is not among those in `client_ca`, which sign certificates of clients.
     pub fn check_authorities(&self, client_ca: &Store) -> Result<(), TlsError> {
         let clients = client_ca.roots()?.roots;
-        for server in self.ca.roots()?.roots {
+        for server in self.ca_of_callers().roots()?.roots {
             if clients.iter().any(|client| client.subject_public_key_info == server.subject_public_key_info) {
                 let reason = format!(
                     "{} has the same authority, so with peer_tls_names = false, every client could join the ensemble \
                      as a server: use different authorities",
                     client_ca.path.display()
                 );
-                return Err(TlsError::unusable(&self.ca.path, reason));
+                return Err(TlsError::unusable(&self.ca_of_callers().path, reason));
             }
         }
         Ok(())
@@ -191,7 +202,8 @@ impl Endpoints {
 impl Tls {
     /// Clones share the loaded certificates.
     pub fn load(files: &PeerTlsFiles) -> Result<Tls, TlsError> {
-        let paths: Vec<_> = [&files.cert, &files.key, &files.ca].into_iter().flat_map(Store::paths).collect();
+        let stores = [&files.cert, &files.key, &files.ca].into_iter().chain(&files.caller_ca);
+        let paths: Vec<_> = stores.flat_map(Store::paths).collect();
         let files = files.clone();
         let file_status = FileStatus::default();
         let updated = file_status.clone();
@@ -233,9 +245,9 @@ impl Tls {
 
     /// Performs the handshake with a server that has connected. Also returns its certificate if that must be verified.
     pub(super) async fn accept(&self, stream: Socket) -> io::Result<(Io, Option<CallerCertificate>)> {
-        let Endpoints { acceptor, verifier, verifies_callers, .. } = self.endpoints.current();
+        let Endpoints { acceptor, caller_verifier, .. } = self.endpoints.current();
         let stream = acceptor.accept(stream).await.map_err(explain)?;
-        let certificate = verifies_callers.then(|| {
+        let certificate = caller_verifier.map(|verifier| {
             let chain = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
             CallerCertificate { chain, verifier }
         });

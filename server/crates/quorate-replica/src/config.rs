@@ -9,6 +9,7 @@ use quorate_types::{ClusterId, ServerId};
 use quorate_zab::{Limits, Members, Timing};
 
 use crate::limits;
+use crate::operators::Operators;
 
 #[derive(Clone, Debug)]
 pub struct Config {
@@ -24,6 +25,7 @@ pub struct Config {
     pub history_bytes: usize,
     /// Whether this server, as the leader, names the author in each txn once all members support that.
     pub record_authors: bool,
+    pub operators: Operators,
     /// See [`limits::READ_TIMEOUT_MS`].
     pub read_timeout_ms: u64,
     /// Records between two snapshots.
@@ -79,6 +81,7 @@ impl Config {
             hash_seed: boot_id,
             history_bytes: limits::HISTORY_BYTES,
             record_authors: false,
+            operators: Operators::default(),
             read_timeout_ms: limits::READ_TIMEOUT_MS,
             snapshot_records: limits::SNAPSHOT_RECORDS,
             snapshot_bytes: limits::SNAPSHOT_BYTES,

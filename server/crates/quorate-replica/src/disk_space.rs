@@ -238,7 +238,7 @@ mod tests {
             suspend(false),
             suspend(true),
             Update::Tenant(TenantChange::Delete { name: name() }),
-            Update::Tenant(TenantChange::Revoke { tenant: Some(name()), subject: None }),
+            Update::Tenant(TenantChange::Revoke { tenant: Some(name()), subject: None, issued_s: None }),
             Update::Write(delete()),
             Update::Multi(vec![delete(), delete()]),
             Update::DeleteTree { path: path(), max: 10 },

@@ -1,4 +1,4 @@
-//! Lists of sessions and ZooKeeper watches, for operators.
+//! Answers for operators: lists of sessions and ZooKeeper watches, and the checks before a restore.
 
 use alloc::boxed::Box;
 use alloc::format;
@@ -8,9 +8,9 @@ use quorate_tree::Session;
 use quorate_types::{Code, Error, Inspection, Reply, Response, SessionSummary};
 
 use crate::context::Context;
-use crate::limits;
 use crate::sessions::Sessions;
 use crate::watch::Watches;
+use crate::{limits, restores};
 
 /// Ends the errors of lists that would be too long.
 const SEE_METRICS: &str = "the metrics show the numbers of sessions, ephemerals and watches";
@@ -38,6 +38,12 @@ pub(crate) fn inspect(inspection: Inspection, sessions: &Sessions, watches: &Wat
                 summary.watched.push((cx.pipeline.session(outbox), paths));
             }
             Ok(Reply::Watches(Box::new(summary)))
+        }
+        // The request has passed `operators::check`.
+        Inspection::Operator => Ok(Reply::Checked),
+        Inspection::BackupOrigin(config) => restores::check_origin(config, cx).map(|()| Reply::Checked),
+        Inspection::WiderAccess { id, from } => {
+            cx.tree.find_wider_access(id, from).map(|found| Reply::WiderAccess(Box::new(found)))
         }
     }
 }

@@ -74,6 +74,7 @@ mod membership;
 mod memory;
 mod memory_scrubber;
 mod messages;
+pub mod operators;
 pub mod outbox;
 mod outputs;
 mod pipeline;

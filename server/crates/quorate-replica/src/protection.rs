@@ -9,9 +9,10 @@ use quorate_types::{Code, Error, Features, Proposal, Request, SubtreeEntry, Upda
 
 use crate::context::Context;
 
-/// On a learner: the request for a leader that would refuse [`SubtreeEntry::Inherit`]; `None` for any other leader.
+/// On a learner: the request for a leader that would refuse [`SubtreeEntry::Default`]; `None` for any other leader.
 pub(crate) fn for_older_leader(request: &Request<Proposal>, cx: &Context) -> Option<Request<Proposal>> {
-    if cx.agreement.zab.features_of(cx.agreement.leader()).contains(Features::PROTECTED_SUBTREES) {
+    let features = cx.agreement.zab.features_of(cx.agreement.leader());
+    if features.contains(Features::DEFAULT_ACLS | Features::PROTECTED_SUBTREES) {
         return None;
     }
     let mut request = request.clone();
@@ -21,7 +22,12 @@ pub(crate) fn for_older_leader(request: &Request<Proposal>, cx: &Context) -> Opt
         Proposal::Update(_) | Proposal::Reconfigure(_) => return None,
     };
     for acl in ops.iter_mut().filter_map(WriteOp::acl_mut) {
-        acl.retain(|entry| !SubtreeEntry::Inherit.is(entry));
+        for entry in acl.iter_mut().filter(|entry| SubtreeEntry::Default.is(entry)) {
+            *entry = SubtreeEntry::Inherit.with(entry.perms);
+        }
+        if !features.contains(Features::PROTECTED_SUBTREES) {
+            acl.retain(|entry| !SubtreeEntry::Inherit.is(entry));
+        }
     }
     Some(request)
 }

@@ -25,12 +25,14 @@ use crate::sessions::{SessionUse, secret_for_operator};
 use crate::takeover::{self, TakeoverControl};
 use crate::unanswered::{Arrival, Awaits, HeldWrite, LocalRequest, Requester, Waiting};
 use crate::work_budget::updates_of;
-use crate::{protection, tenants, timeline, writes};
+use crate::{operators, protection, tenants, timeline, writes};
 
 impl Replica {
     /// Begins a request that keeps the order of its outbox: see [`Replica::handle_request`].
     fn begin_request(&mut self, outbox: OutboxId, tag: Tag, mut request: Request) {
         let arrival = self.cx.arrival();
+        let has_scope = check_scope(&request.op, &request.caller);
+        let permission = has_scope.and_then(|()| operators::check(&request.op, &request.caller, &self.cx));
         let Some((lane, load)) = self.cx.pipeline.lane_and_load(outbox) else { return };
         lane.track_consistency(&request);
         let lane_session = lane.session;
@@ -43,7 +45,7 @@ impl Replica {
                 return self.cx.answer(outbox, tag, Err(session_expired()));
             }
         }
-        if let Err(error) = check_scope(&request.op, &request.caller) {
+        if let Err(error) = permission {
             lane.add_request(tag);
             // ZooKeeper's clients send no pings while they get replies, even if all of those are refusals.
             self.sessions.touch_if_valid(&request, SessionUse::Read, &self.cx);
@@ -245,6 +247,10 @@ impl Replica {
             false => _ = self.sessions.touch_if_valid(request, use_of_write(&request.op), &self.cx),
         }
         self.disk_space.admit(&request.op)?;
+        // The server that has received the request may have had an outdated tree.
+        if leads && matches!(request.op, Proposal::Reconfigure(_)) {
+            operators::check_reconfiguration(&request.caller, &self.cx)?;
+        }
         if let Proposal::Update(update) = &request.op
             && leads
         {

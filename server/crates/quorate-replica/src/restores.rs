@@ -1,13 +1,16 @@
 //! `Restores`: aborts the restore of a backup if the client has stopped sending it. [`epoch_to_exceed`] checks whether
-//! a restore can begin. Both run on the leader.
+//! a restore can begin. Both run on the leader. [`check_origin`] tells the backups of other ensembles.
 //!
 //! Snapshots do not contain the received parts of a backup. So no snapshot is taken during a restore, and the log since
 //! the restore began is kept: a server that restarts or synchronizes reaches the same state.
 
 use alloc::format;
 
+use bytes::Bytes;
 use quorate_tree::Tree;
+use quorate_types::codec::Reader;
 use quorate_types::{Code, Epoch, Error, Proposal, Request, Restore, SessionId, TakeoverStep, Update, Zxid};
+use quorate_zab::Configs;
 
 use crate::context::Context;
 use crate::limits::RESTORE_IDLE_MS;
@@ -37,6 +40,23 @@ impl Restores {
         let wall_ms = cx.now.wall_ms;
         cx.propose_internal(|pending, tree, zxid| pending.prepare_internal(tree, &op, SessionId::NONE, zxid, wall_ms));
     }
+}
+
+/// Refuses a backup of another incarnation, unless this one was recovered from it, or has no data to lose. `config` is
+/// from the header of the backup.
+pub(crate) fn check_origin(config: Bytes, cx: &Context) -> Result<(), Error> {
+    let lineage = cx.agreement.zab.lineage();
+    let of_backup = Configs::decode(&mut Reader::new(config)).ok().and_then(|configs| configs.incarnation_id());
+    let (Some(of_backup), Some(own)) = (of_backup, lineage.incarnation_id) else { return Ok(()) };
+    let is_ancestor = lineage.ancestors.iter().any(|ancestor| ancestor.incarnation_id == Some(of_backup));
+    if of_backup == own || is_ancestor || !cx.tree.has_user_znodes() {
+        return Ok(());
+    }
+    let detail = format!(
+        "the backup is from another ensemble: its founding id is {of_backup}, but this one has {own}, and has data; set \
+         `force_cluster` (--force-cluster) to restore it anyway"
+    );
+    Err(Error::new(Code::BadArguments, detail))
 }
 
 /// Returns the epoch of the backup if the backup's last zxid is not before `next`, the zxid of the next txn. Then the

@@ -354,7 +354,8 @@ impl Sessions {
     }
 
     pub(crate) fn list(&self, requester: Requester, query: SessionQuery, caller: &Caller, cx: &mut Context) {
-        let response = Ok(Reply::SessionPage(Box::new(self.directory.list(query, caller, &self.table, cx))));
+        let page = |()| Reply::SessionPage(Box::new(self.directory.list(query, caller, &self.table, cx)));
+        let response = crate::operators::check_caller(caller, cx).map(page);
         cx.pipeline.budget.charge_response(&response);
         cx.answer_requester(requester, cx.tree.applied(), response);
     }
@@ -401,7 +402,7 @@ impl Sessions {
 ///
 /// # Errors
 /// To a caller in a tenant, the sessions of others do not exist. Other callers need what a backup needs, which has the
-/// secrets: without an auth file, all callers have the scope, and only the ACL of the root can protect sessions.
+/// secrets.
 pub(crate) fn secret_for_operator(id: SessionId, caller: &Caller, tree: &Tree) -> Result<SessionSecret, Error> {
     if caller.tenant.is_none() {
         tree.check_full_access(caller)?;

@@ -7,9 +7,16 @@ use crate::context::Context;
 /// On a learner: rejects a write that concerns tenants if the leader does not support them. Such a leader would ignore
 /// the tenant of the caller, and would drop, without an answer, an operation that it cannot decode.
 pub(crate) fn check_leader(request: &Request<Proposal>, cx: &Context) -> Result<(), Error> {
+    let features = cx.agreement.zab.features_of(cx.agreement.leader());
+    if matches!(request.op, Proposal::Update(Update::Tenant(TenantChange::Revoke { issued_s: Some(_), .. })))
+        && !features.contains(Features::DATED_REVOCATIONS)
+    {
+        let detail = "the leader has an older release, which cannot revoke a given token: name its subject instead";
+        return Err(Error::new(Code::Unimplemented, detail));
+    }
     let concerns_tenants = request.caller.tenant.is_some()
         || matches!(request.op, Proposal::Update(Update::BindSession | Update::Tenant(_)));
-    if !concerns_tenants || cx.agreement.zab.features_of(cx.agreement.leader()).contains(Features::TENANTS) {
+    if !concerns_tenants || features.contains(Features::TENANTS) {
         return Ok(());
     }
     Err(unsupported())

@@ -114,6 +114,8 @@ pub struct Config {
     /// The HTTP and gRPC APIs may listen on non-loopback addresses: clients are authenticated, or the operator has set
     /// `insecure`.
     pub allow_remote: bool,
+    /// The operator has declared the network as trusted, with `insecure` or a `zoo.cfg`.
+    pub trusts_network: bool,
     /// Origins whose pages may call the HTTP API and gRPC-Web.
     pub cors_origins: Vec<String>,
     /// Host names, besides localhost, by which unauthenticated clients may call the HTTP API.
@@ -263,7 +265,7 @@ impl Settings {
             data_dirs,
             ..
         } = self.zoo_cfg;
-        let allow_remote_zookeeper = is_insecure || self.zoo_cfg.allow_remote;
+        let trusts_network = is_insecure || self.zoo_cfg.allow_remote;
         warnings.extend(tilde_warnings);
         warnings.extend(warning);
         warnings.extend(authenticator.iter().flat_map(Authenticator::warnings));
@@ -276,14 +278,13 @@ impl Settings {
             ),
             _ => {}
         }
-        if self.peer_tls_cert.is_none() && ensemble.as_ref().is_some_and(Ensemble::accepts_certificates_of_any_host) {
+        if ensemble.as_ref().is_some_and(Ensemble::accepts_certificates_of_any_host) {
             warnings.extend(caller_warning);
         }
         let zookeeper_tls = zookeeper_tls.or_else(|| tls.clone());
         let http = address("http", self.http.as_deref().unwrap_or("127.0.0.1:7180"), allow_remote)?;
         let grpc = address("grpc", self.grpc.as_deref().unwrap_or("127.0.0.1:7181"), allow_remote)?;
-        let mut zookeeper =
-            self.zookeeper.complete(zookeeper_tls.as_ref(), allow_remote_zookeeper, has_authentication)?;
+        let mut zookeeper = self.zookeeper.complete(zookeeper_tls.as_ref(), trusts_network, has_authentication)?;
         if let Some(encrypted) = &mut zookeeper.encrypted {
             encrypted.requires_tls13 = requires_tls13;
         }
@@ -317,7 +318,7 @@ impl Settings {
         let is_remote = |address: &SocketAddr| !address.ip().is_loopback();
         let requires_credentials = (!allow_unauthenticated && (is_remote(&http) || is_remote(&grpc)))
             || zookeeper.encrypted.as_ref().is_some_and(|EncryptedAddress { address, files, .. }| {
-                let allow_unauthenticated = allow_remote_zookeeper || tls::requires_client_certificates(Some(files));
+                let allow_unauthenticated = trusts_network || tls::requires_client_certificates(Some(files));
                 !allow_unauthenticated && is_remote(address)
             });
         Ok(Config {
@@ -337,6 +338,7 @@ impl Settings {
             port_fallback,
             warnings,
             allow_remote,
+            trusts_network,
             tls,
             auth: self.auth,
             requires_credentials,

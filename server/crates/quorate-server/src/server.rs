@@ -94,6 +94,7 @@ impl Server {
         let tasks = Tasks::default();
         tasks.spawn_until_stop(config.capacity.limit_memory(config.threads));
         let runtime::Running { handles, replica, disk, snapshots, disk_limits } = runtime::start(config, &tasks)?;
+        let config = &auth::with_operator_password(config);
         let descriptors = Descriptors::divide(open_files_max, disk_limits.segments_between_snapshots(), config.threads);
         let threads = runtime::start_api_threads(config, &handles, &tasks)?;
         let ports = ClientPorts::new(config, &descriptors, &handles.metrics, &threads, &tasks);

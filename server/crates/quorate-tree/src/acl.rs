@@ -241,9 +241,7 @@ pub fn normalize_within<'a>(
 ) -> Result<Acl, Error> {
     let mut first = entries.clone();
     if let (Some(only), None) = (first.next(), first.next())
-        && only.perms == Perms::ALL
-        && only.scheme == "world"
-        && only.id == "anyone"
+        && only.is_open()
     {
         return Ok(Acl::OPEN);
     }

@@ -26,6 +26,8 @@ struct Slot {
     content_hash: u128,
     /// Number of references.
     references: u32,
+    /// Number of ephemeral znodes among them.
+    ephemerals: u32,
 }
 
 #[derive(Debug)]
@@ -44,7 +46,7 @@ pub(crate) struct AclTable {
 impl AclTable {
     pub(crate) fn new(hash_seed: u64) -> AclTable {
         let mut slots = GradualSlab::default();
-        slots.insert(Slot { acl: Acl::OPEN, content_hash: content_hash(&Acl::OPEN), references: 1 });
+        slots.insert(Slot { acl: Acl::OPEN, content_hash: content_hash(&Acl::OPEN), references: 1, ephemerals: 0 });
         let hasher = FixedState::with_seed(hash_seed);
         AclTable { slots, by_content: GradualTable::default(), hasher, memory: 0, protecting: 0, naming_addresses: 0 }
     }
@@ -77,7 +79,7 @@ impl AclTable {
         self.memory += memory_of(acl);
         self.protecting += usize::from(acl.protects_subtree());
         self.naming_addresses += usize::from(names_address(acl));
-        let slot = Slot { acl: acl.clone(), content_hash: content_hash(acl), references: 1 };
+        let slot = Slot { acl: acl.clone(), content_hash: content_hash(acl), references: 1, ephemerals: 0 };
         let id = AclId(slots.insert(slot));
         self.by_content.insert(hash, id, |id| hasher.hash_one(&slots[id.0].acl));
         id
@@ -105,6 +107,18 @@ impl AclTable {
             self.protecting -= usize::from(acl.protects_subtree());
             self.naming_addresses -= usize::from(names_address(&acl));
         }
+    }
+
+    /// Counts an ephemeral znode that has got this ACL (`1`), or has lost it (`-1`).
+    pub(crate) fn count_ephemeral(&mut self, id: AclId, change: i32) {
+        let slot = &mut self.slots[id.0];
+        slot.ephemerals = slot.ephemerals.strict_add_signed(change);
+    }
+
+    /// Each ACL, with the numbers of its znodes, and of the ephemeral ones among them. The numbers of the open ACL are
+    /// not kept.
+    pub(crate) fn uses(&self) -> impl Iterator<Item = (&Acl, u32, u32)> {
+        self.slots.values().map(|slot| (&slot.acl, slot.references, slot.ephemerals))
     }
 
     /// Number of distinct ACLs, including the open one.

@@ -142,7 +142,7 @@ impl Tree {
         self.begin_lifetime(id, path);
         self.count_overhead(id, path, 1);
         if let NodeKind::Ephemeral(session) = kind {
-            self.sessions.add_ephemeral(session, id);
+            self.add_ephemeral(session, id);
         }
         self.add_usage(id, path);
         self.update_quota(path);
@@ -188,6 +188,7 @@ impl Tree {
         self.deadlines.remove(id);
         if let NodeKind::Ephemeral(session) = self.slab[id].kind() {
             self.sessions.remove_ephemeral(session, id);
+            self.acls.count_ephemeral(self.slab[id].acl, -1);
         }
         let parent = self.slab[id].parent;
         let overwritten = OverwrittenStat::of_parent(self.slab[parent].stat());

@@ -58,6 +58,7 @@ mod pending;
 mod read;
 mod reply;
 mod restore;
+mod restriction;
 mod scope_check;
 
 // The state at an earlier zxid.
@@ -83,13 +84,13 @@ pub use pending::{CLOCK_SKEW_MAX_MS, Pending, PrepareRequest, Prepared};
 pub use quotas::{Quota, QuotaLimits, Usage};
 pub use reply::reply;
 pub use reserved::{CONFIG, is_own_znode};
-pub use scope_check::{check_scope, required_scope};
+pub use scope_check::{check_scope, describe_grant, required_scope};
 pub use sessions::Session;
 pub use slab::GradualSlab;
 pub use snapshot::{
     CHUNK_BYTES_MAX, ExcerptDecoder, SnapshotDecoder, SnapshotEncoder, SnapshotError, strip_timeline, time_and_timeline,
 };
-pub use tenants::{LIFETIME_S_MAX, SHORT_LIFETIME_S_MAX, TenantRecord, Tenants, is_registry};
+pub use tenants::{LIFETIME_S_MAX, Revoked, SHORT_LIFETIME_S_MAX, TenantRecord, Tenants, is_registry};
 pub use tree::{Memory, Tree};
 pub use view::ViewId;
 pub use walk::{Walk, WalkItem};

@@ -5,6 +5,7 @@
 //! server discards the collected state. A restore into a tenant replaces only the tenant's znodes, see [`tenant`].
 
 mod tenant;
+mod wider_access;
 
 use alloc::boxed::Box;
 use alloc::format;
@@ -67,6 +68,12 @@ impl Tree {
     #[must_use]
     pub fn restores_higher_limits(&self) -> bool {
         self.restoring.as_ref().is_some_and(|restoring| restoring.decoder.exceeds_first_release())
+    }
+
+    /// Whether there are znodes besides `/` and `/zookeeper`, with all that is below the latter.
+    #[must_use]
+    pub fn has_user_znodes(&self) -> bool {
+        self.slab[ZnodeId::ROOT].num_children() > 1
     }
 
     /// Checks that the caller may read or replace the whole state.

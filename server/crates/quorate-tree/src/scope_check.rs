@@ -1,9 +1,12 @@
 //! The scope that each operation needs.
 
 use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
 
 use quorate_types::{
-    Caller, Code, Error, LeaderOp, LocalOp, Op, Perms, Scopes, TakeoverRequest, TenantChange, TenantQuery, Update,
+    Caller, Code, Error, Identity, Inspection, LeaderOp, LocalOp, Op, Perms, Scopes, TakeoverRequest, TenantChange,
+    TenantQuery, Update,
 };
 
 use crate::acl::{is_super, is_tenant_admin};
@@ -11,7 +14,7 @@ use crate::acl::{is_super, is_tenant_admin};
 /// Checks that the caller has the scope that the operation needs. The ACLs of its znodes are checked later.
 ///
 /// # Errors
-/// [`Code::NoAuth`] with the name of the missing scope.
+/// [`Code::NoAuth`] with the name of the missing scope, and the grant that would give it.
 pub fn check_scope(op: &Op, caller: &Caller) -> Result<(), Error> {
     let required = match op {
         // The administrators of a tenant may revoke its tokens.
@@ -25,7 +28,7 @@ pub fn check_scope(op: &Op, caller: &Caller) -> Result<(), Error> {
         Op::Local(LocalOp::Snapshot) if caller.scopes.contains(Scopes::CLUSTER_BACKUP) => Scopes::CLUSTER_BACKUP,
         // A ZooKeeper client resumes its session before it can authenticate.
         Op::Local(LocalOp::AttachSession { exclusive: true })
-            if caller.scopes.is_empty() && !caller.is_vouched_for() =>
+            if caller.scopes.is_empty() && caller.identities.iter().all(|identity| identity.scheme != "jwt") =>
         {
             Scopes::NONE
         }
@@ -35,7 +38,23 @@ pub fn check_scope(op: &Op, caller: &Caller) -> Result<(), Error> {
         return Ok(());
     }
     let other = if matches!(op, Op::Local(LocalOp::Snapshot)) { "; cluster:backup is enough" } else { "" };
-    Err(Error::new(Code::NoAuth, format!("this needs the scope {required}, which you do not have{other}")))
+    let mut detail = format!("this needs the scope {required}, which you do not have{other}");
+    // No grant gives the scopes of operators to a caller in a tenant.
+    let can_be_granted = caller.tenant.is_none() || Scopes::OF_TENANTS.contains(required);
+    if let Some(grant) = describe_grant(&caller.identities, required).filter(|_grant| can_be_granted) {
+        detail = format!("{detail}; an operator can add {grant}");
+    }
+    Err(Error::new(Code::NoAuth, detail))
+}
+
+/// Describes the grant that gives `scopes` to a caller with these identities; `None` if no grant can name the caller.
+#[must_use]
+pub fn describe_grant(identities: &[Identity], scopes: Scopes) -> Option<String> {
+    let of_scheme = |scheme: &str| identities.iter().find(|identity| identity.scheme == scheme);
+    let Identity { scheme, id } = ["jwt", "sasl", "x509"].into_iter().find_map(of_scheme)?;
+    let to = format!("{scheme}:{id}");
+    let names: Vec<&str> = scopes.names().collect();
+    Some(format!("a `[[grant]]` with `to = {to:?}` and `scopes = {names:?}` to the auth file"))
 }
 
 /// The permissions on znodes that the caller's scopes allow it to use.
@@ -81,6 +100,7 @@ pub fn required_scope(op: &Op) -> Scopes {
             | LocalOp::Tenants(TenantQuery::Own),
         ) => Scopes::ZNODE_READ,
         Op::Local(LocalOp::Explain(query)) if query.other.is_none() => Scopes::NONE,
+        Op::Local(LocalOp::Inspect(Inspection::Operator)) => Scopes::NONE,
         Op::Local(LocalOp::Snapshot | LocalOp::Explain(_)) => Scopes::CLUSTER_ADMIN,
         Op::Local(
             LocalOp::Status | LocalOp::Inspect(_) | LocalOp::Tenants(TenantQuery::One(_) | TenantQuery::All { .. }),

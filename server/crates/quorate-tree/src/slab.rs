@@ -98,6 +98,13 @@ impl<Id: Copy + From<u32> + Into<u32>, T> GradualSlab<Id, T> {
         self.chunks.into_iter().flatten().filter_map(Slot::into_value)
     }
 
+    /// The values with the ids from `first` on, and `None` for each free id.
+    pub(crate) fn slots_from(&self, first: u32) -> impl Iterator<Item = Option<&T>> {
+        let chunks = self.chunks.iter().skip(first as usize / CHUNK);
+        let slots = chunks.flatten().skip(first as usize % CHUNK);
+        slots.map(|slot| if let Slot::Used(value) = slot { Some(value) } else { None })
+    }
+
     #[must_use]
     pub fn len(&self) -> usize {
         self.len

@@ -66,6 +66,17 @@ pub struct TenantRecord {
     revocations: Revocations,
 }
 
+/// The tokens that one or more revocations refuse.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Revoked<'a> {
+    /// `None` for the tokens of all tenants, and those without one.
+    pub tenant: Option<&'a TenantName>,
+    /// `ISSUER/SUBJECT`; empty for all subjects.
+    pub subject: &'a str,
+    /// The tokens were issued until then, in seconds since the Unix epoch.
+    pub until_s: u64,
+}
+
 impl Tenants {
     /// Whether there are neither tenants nor revoked tokens.
     #[must_use]
@@ -130,6 +141,16 @@ impl Tenants {
         let in_tenant = tenant.and_then(|name| self.get(name)).map(|record| &record.revocations);
         self.revocations.include(subject, issued_s)
             || in_tenant.is_some_and(|revocations| revocations.include(subject, issued_s))
+    }
+
+    /// The revoked tokens of a tenant, or with `None` those that are revoked everywhere, sorted by subject.
+    pub fn revoked_in<'a>(&'a self, tenant: Option<&'a TenantName>) -> impl Iterator<Item = Revoked<'a>> {
+        let revocations = match tenant {
+            Some(name) => self.get(name).map(|record| &record.revocations),
+            None => Some(&self.revocations),
+        };
+        let latest = revocations.into_iter().flat_map(Revocations::latest);
+        latest.map(move |(subject, until_s)| Revoked { tenant, subject, until_s })
     }
 
     /// Whether a long-lived token is older than its tenant, or than a revocation that may have been forgotten.

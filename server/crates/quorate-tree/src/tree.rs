@@ -239,10 +239,16 @@ impl Tree {
         self.begin_lifetime(id, path);
         self.count_overhead(id, path, 1);
         if let NodeKind::Ephemeral(session) = self.slab[id].kind() {
-            self.sessions.add_ephemeral(session, id);
+            self.add_ephemeral(session, id);
         }
         self.add_usage(id, path);
         self.update_digest(id, path, Digest::add);
+    }
+
+    /// Registers a new ephemeral znode with its session and its ACL.
+    pub(crate) fn add_ephemeral(&mut self, session: SessionId, id: ZnodeId) {
+        self.sessions.add_ephemeral(session, id);
+        self.acls.count_ephemeral(self.slab[id].acl, 1);
     }
 
     /// Replaces the data, the ACL and, by `set_stat`, the stat of a znode. Its kind and its children stay.
@@ -271,6 +277,10 @@ impl Tree {
         self.count_overhead(id, path, -1);
         let acl = self.acls.acquire(acl);
         let old = core::mem::replace(&mut self.slab[id].acl, acl);
+        if self.slab[id].kind().owner().is_some() {
+            self.acls.count_ephemeral(old, -1);
+            self.acls.count_ephemeral(acl, 1);
+        }
         self.acls.release(old);
         self.count_overhead(id, path, 1);
     }

@@ -45,6 +45,19 @@ pub struct AclEntry {
     pub id: String,
 }
 
+impl AclEntry {
+    /// The only entry of the open ACL.
+    #[must_use]
+    pub fn open() -> AclEntry {
+        AclEntry { perms: Perms::ALL, scheme: String::from("world"), id: String::from("anyone") }
+    }
+
+    #[must_use]
+    pub fn is_open(&self) -> bool {
+        self.perms == Perms::ALL && self.scheme == "world" && self.id == "anyone"
+    }
+}
+
 /// As users write it: `scheme:id:cdrwa`.
 impl fmt::Display for AclEntry {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -65,6 +78,8 @@ pub enum SubtreeEntry {
     /// In a create: if the new znode is inside a protected subtree, the request's other ACL entries are ignored. The
     /// znode gets a copy of its parent's ACL instead, in which each entry keeps only the permissions of this entry.
     Inherit,
+    /// In a create that names no ACL: as `Inherit`, but also below any znode that not every caller may read.
+    Default,
     /// In a create: the parent's later sequence numbers are above the ten digits at the end of the name.
     Numbered,
     /// In a create: the znode counts as one that has had a child, so a container does not wait for its first one.
@@ -73,6 +88,9 @@ pub enum SubtreeEntry {
 
 impl SubtreeEntry {
     pub const SCHEME: &str = "subtree";
+
+    /// The instructions by which a new znode gets the ACL of its parent, the stronger one first.
+    pub const INHERITING: [SubtreeEntry; 2] = [SubtreeEntry::Default, SubtreeEntry::Inherit];
 
     /// The instructions by which a copy continues where its original was.
     pub const FOR_COPIES: [SubtreeEntry; 2] = [SubtreeEntry::Numbered, SubtreeEntry::Emptied];
@@ -88,6 +106,7 @@ impl SubtreeEntry {
             SubtreeEntry::Protected => "protected",
             SubtreeEntry::Unchanged => "unchanged",
             SubtreeEntry::Inherit => "inherit",
+            SubtreeEntry::Default => "default",
             SubtreeEntry::Numbered => "numbered",
             SubtreeEntry::Emptied => "emptied",
         }
@@ -123,7 +142,7 @@ impl Acl {
     #[must_use]
     pub fn new(entries: Vec<AclEntry>) -> Acl {
         match entries.as_slice() {
-            [only] if only.perms == Perms::ALL && only.scheme == "world" && only.id == "anyone" => Acl::OPEN,
+            [only] if only.is_open() => Acl::OPEN,
             _ => Acl(Some(entries.into())),
         }
     }
@@ -138,17 +157,22 @@ impl Acl {
     pub fn entries(&self) -> Vec<AclEntry> {
         match &self.0 {
             Some(entries) => entries.to_vec(),
-            None => {
-                alloc::vec![AclEntry { perms: Perms::ALL, scheme: String::from("world"), id: String::from("anyone") }]
-            }
+            None => alloc::vec![AclEntry::open()],
         }
     }
 
-    /// What a create without an ACL asks for: the parent's ACL inside a protected subtree, the open one elsewhere.
+    /// What a create without an ACL asks for: the parent's ACL if the parent is private or in a protected subtree, the
+    /// open one elsewhere.
     #[must_use]
     pub fn default_entries() -> Vec<AclEntry> {
-        let open = AclEntry { perms: Perms::ALL, scheme: String::from("world"), id: String::from("anyone") };
-        alloc::vec![open, SubtreeEntry::Inherit.with(Perms::ALL)]
+        alloc::vec![AclEntry::open(), SubtreeEntry::Default.with(Perms::ALL)]
+    }
+
+    /// Whether no entry grants more than [`Perms::READ`], as in the ACL of a lock's contender.
+    #[must_use]
+    pub fn is_read_only(&self) -> bool {
+        let only_reads = |entry: &AclEntry| entry.perms.union(Perms::READ) == Perms::READ;
+        self.restricted().is_some_and(|entries| entries.iter().all(only_reads))
     }
 
     /// Whether the znode is the top of a protected subtree.

@@ -94,6 +94,12 @@ bitflags::bitflags! {
         /// A server answers queries for its events. A leader accepts [`crate::Request::is_by_operator`] and
         /// [`crate::ClientStream::Absent`].
         const EVENTS = 1 << 26;
+
+        /// A leader knows [`crate::SubtreeEntry::Default`].
+        const DEFAULT_ACLS = 1 << 27;
+
+        /// A leader accepts a [`crate::TenantChange::Revoke`] with the time of a token.
+        const DATED_REVOCATIONS = 1 << 28;
     }
 }
 

@@ -77,7 +77,7 @@ pub use request::{
     Consistency, HistoryQuery, Inspection, LeaderOp, LocalOp, MultiRead, Op, Origin, Precondition, Proposal, ReadOp,
     Reconfigure, Request, RequestId, StreamTree, Update, WriteOp,
 };
-pub use restore::{Restore, RestoreTarget, TenantRestore};
+pub use restore::{Restore, RestoreTarget, TenantRestore, WiderAccess};
 pub use scopes::Scopes;
 pub use search::{Search, SearchTarget};
 pub use session_list::{ClientStream, ListedSession, SessionClient, SessionPage, SessionQuery};

@@ -112,6 +112,7 @@ pub enum Reply {
     /// Sorted by session id.
     Sessions(Vec<SessionSummary>),
     Watches(Box<WatchSummary>),
+    WiderAccess(Box<crate::WiderAccess>),
     Ensemble(Box<Ensemble>),
     /// The configuration now in force.
     Reconfigured(Members),

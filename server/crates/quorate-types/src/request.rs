@@ -236,6 +236,16 @@ impl Update {
             _ => false,
         }
     }
+
+    /// Whether the leader has to know if the caller has the scope `cluster:admin`.
+    pub(crate) fn depends_on_admin_scope(&self) -> bool {
+        let sets_root_acl = |op: &WriteOp| matches!(op, WriteOp::SetAcl { path, .. } if path.is_root());
+        match self {
+            Update::Write(op) if sets_root_acl(op) => true,
+            Update::Multi(ops) if ops.iter().any(sets_root_acl) => true,
+            _ => self.changes_quota(),
+        }
+    }
 }
 
 /// An operation of the leader that is not logged.
@@ -302,7 +312,7 @@ pub enum LocalOp {
     /// arrived.
     Snapshot,
     Status,
-    /// Lists sessions, or the watches of this server's ZooKeeper connections.
+    /// Answers a question for an operator from this server's state, even if that is stale.
     Inspect(Inspection),
     Tenants(TenantQuery),
 }
@@ -349,7 +359,7 @@ impl From<LocalOp> for Op {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Inspection {
     /// All open sessions with their ephemerals.
     Sessions,
@@ -357,6 +367,17 @@ pub enum Inspection {
     WatchCounts,
     /// The same counts, and the watched paths.
     Watches,
+    /// Whether the ACLs let the caller act as an operator. The reply is [`crate::Reply::Checked`].
+    Operator,
+    /// Whether a backup with this configuration in its header belongs to this ensemble. The reply is
+    /// [`crate::Reply::Checked`].
+    BackupOrigin(Bytes),
+    /// Where the restore with this id would widen access, in a part of the znodes.
+    WiderAccess {
+        id: Zxid,
+        /// 0, or [`crate::WiderAccess::next`] of the previous reply.
+        from: u32,
+    },
 }
 
 /// A condition on a znode, checked before it is changed.

@@ -48,6 +48,15 @@ pub struct RestoreTarget {
     pub from: Path,
 }
 
+/// The result of comparing the ACLs of some znodes with those in a backup.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct WiderAccess {
+    /// For each subtree to which the backup gives more access: its path, and what changes.
+    pub subtrees: Vec<String>,
+    /// Where the comparison continues; `None` at the end.
+    pub next: Option<u32>,
+}
+
 /// A txn of a restore into a tenant, which replaces a part of the tenant's znodes. Watches do not report these changes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TenantRestore {

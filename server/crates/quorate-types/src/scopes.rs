@@ -32,6 +32,9 @@ impl Scopes {
     /// What an ordinary client needs.
     pub const ZNODES: Scopes = Scopes::ZNODE_READ.union(Scopes::ZNODE_WRITE);
 
+    /// The scopes that a caller can have in a tenant. The others concern all tenants.
+    pub const OF_TENANTS: Scopes = Scopes::ZNODES.union(Scopes::TENANT_ADMIN);
+
     /// The scopes of callers who prove no identity, on a server that requires none.
     pub const WITHOUT_AUTHENTICATION: Scopes =
         Scopes::ZNODE_READ.union(Scopes::ZNODE_WRITE).union(Scopes::CLUSTER_READ).union(Scopes::CLUSTER_ADMIN);

@@ -191,6 +191,8 @@ pub enum TenantChange {
         tenant: Option<TenantName>,
         /// `ISSUER/SUBJECT`, as in an ACL entry with the scheme `jwt`.
         subject: Option<String>,
+        /// The claim `iat` of a token that has to be among them, even if the clock of its issuer is ahead.
+        issued_s: Option<u64>,
     },
 }
 

@@ -41,9 +41,6 @@ pub struct PreviousWatches {
     pub children: Vec<Path>,
     pub persistent: Vec<Path>,
     pub recursive: Vec<Path>,
-    /// Reports a missed change only to a caller that may read the znode, as for a change while the client is connected.
-    /// If `false`, reports missed changes to every caller, like ZooKeeper.
-    pub checks_acls: bool,
 }
 
 /// A class of ZooKeeper watches (`org.apache.zookeeper.Watcher.WatcherType`).

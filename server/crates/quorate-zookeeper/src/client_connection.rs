@@ -460,12 +460,12 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
                 self.is_closing = matches!(request, Request::CloseSession);
                 let rules = Rules {
                     message_bytes_max: config.message_bytes_max,
-                    has_auth_file: self.credentials.is_some(),
                     allows_digests: config.allows_digests,
                     allows_ttls: config.allows_ttls,
                 };
                 match to_op(request, received, rules) {
                     Ok((op, format)) => {
+                        self.log_missing_scope(&op);
                         return self.send_to_replica(op, |op| AwaitedReply::Replica(format, LoggedOp::of(op)));
                     }
                     Err(reply) => reply,

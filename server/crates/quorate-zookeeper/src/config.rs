@@ -23,6 +23,8 @@ pub struct Config {
     /// Digest of the super user, who bypasses ACLs: `super:` and the Base64 of the SHA-1 of `super:PASSWORD`
     /// (`DigestAuthenticationProvider.superDigest`).
     pub super_digest: Option<String>,
+    /// See [`Digests::operator_digest`].
+    pub operator_digest: Option<String>,
     /// Whether to serve reads without a quorum, to clients that accept read-only servers (`readonlymode.enabled`).
     pub serves_read_only: bool,
     /// Whether clients may change the membership (`reconfigEnabled`).
@@ -57,6 +59,7 @@ impl Default for Config {
             unauthenticated_max: 1_000,
             words: AllowedWords::Only(vec!["srvr".to_owned()]),
             super_digest: None,
+            operator_digest: None,
             serves_read_only: false,
             allows_reconfig: false,
             allows_digests: true,
@@ -71,7 +74,11 @@ impl Default for Config {
 impl Config {
     /// Returns the rules of the scheme `digest`, which also apply to the other APIs.
     pub fn digests(&self) -> Digests {
-        Digests { are_allowed: self.allows_digests, super_digest: self.super_digest.clone() }
+        Digests {
+            are_allowed: self.allows_digests,
+            super_digest: self.super_digest.clone(),
+            operator_digest: self.operator_digest.clone(),
+        }
     }
 
     /// Whether a four-letter word is enabled. As in ZooKeeper, [`Config::serves_read_only`] enables `isro`, by which

@@ -19,7 +19,6 @@ mod version;
 mod watches;
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -64,7 +63,7 @@ pub struct ServerInfo {
     /// Address for ZooKeeper's clients without TLS.
     pub address: Option<CurrentAddress>,
     /// Address for ZooKeeper's clients with TLS, and its acceptor.
-    pub tls: Option<(SocketAddr, Acceptor)>,
+    pub tls: Option<(CurrentAddress, Acceptor)>,
     pub data_dir: PathBuf,
     /// Configured members; `None` for a standalone server.
     pub ensemble: Option<BTreeMap<ServerId, ConfiguredMember>>,

@@ -5,8 +5,8 @@ use quorate_jute::{Acl, Create, OpCode, OpResult, Request, Response, Text, reque
 use quorate_net::panics::fail_point;
 use quorate_types::limits::{HIGHEST_DATA_BYTES, HIGHEST_MESSAGE_BYTES, TTL_MS_MAX};
 use quorate_types::{
-    AclEntry, Code, CreateMode, LocalOp, MultiRead, Op, Path, Precondition, PreviousWatches, ReadOp, Update,
-    WatchClass, WatchOp, WriteOp, Zxid,
+    AclEntry, Code, CreateMode, LocalOp, MultiRead, Op, Path, Perms, Precondition, PreviousWatches, ReadOp,
+    SubtreeEntry, Update, WatchClass, WatchOp, WriteOp, Zxid,
 };
 
 /// The results of a multi-read may have this size even if the maximum size of a message is lower. 2 MiB are enough for
@@ -81,8 +81,6 @@ impl From<Code> for LocalReply {
 pub(super) struct Rules {
     /// Maximum size of a message (`jute.maxbuffer`).
     pub(super) message_bytes_max: usize,
-    /// With an auth file, restored watches report a missed change only if the client may read the znode.
-    pub(super) has_auth_file: bool,
     /// ACLs may have entries of the scheme `digest`.
     pub(super) allows_digests: bool,
     /// Znodes may have a time to live.
@@ -146,9 +144,7 @@ pub(super) fn to_op(request: Request<'_>, received: &Bytes, rules: Rules) -> Res
             let path = Path::new_long(path.to_str()).map_err(|_| LocalReply::response(&Response::NoError))?;
             (LocalOp::Watch(WatchOp::AddPersistent { path, recursive }).into(), ReplyFormat::NoError)
         }
-        Request::SetWatches(watches) => {
-            (LocalOp::Watch(set_watches(&watches, rules.has_auth_file)).into(), ReplyFormat::Empty)
-        }
+        Request::SetWatches(watches) => (LocalOp::Watch(set_watches(&watches)).into(), ReplyFormat::Empty),
         Request::CloseSession => (Update::CloseSession.into(), ReplyFormat::Empty),
         Request::Auth { .. } | Request::Sasl { .. } | Request::WhoAmI | Request::Reconfig { .. } => {
             unreachable!("handled without the replica")
@@ -217,7 +213,11 @@ fn to_write_op(request: Request<'_>, received: &Bytes, rules: Rules) -> Result<(
                 write_path(create.path)?
             };
             let data = data_within_limit(create.data, received)?;
-            let acl = acl_entries(create.acl.as_deref(), rules)?;
+            let mut acl = acl_entries(create.acl.as_deref(), rules)?;
+            // The protocol has no create without an ACL, and clients send the open one instead.
+            if matches!(acl.as_slice(), [only] if only.is_open()) {
+                acl.push(SubtreeEntry::Inherit.with(Perms::ALL));
+            }
             (WriteOp::Create { path, data, acl, mode, parents: false }, format)
         }
         Request::Delete { path, version } => {
@@ -323,7 +323,7 @@ fn remove_watches(path: Text<'_>, kind: i32, check_only: bool) -> Result<Op, Loc
     Ok(LocalOp::Watch(WatchOp::RemoveWatches { path, class, check_only }).into())
 }
 
-fn set_watches(watches: &SetWatches<'_>, checks_acls: bool) -> WatchOp {
+fn set_watches(watches: &SetWatches<'_>) -> WatchOp {
     // Invalid paths were never watched.
     let paths =
         |texts: &[Text<'_>]| texts.iter().filter_map(|path| Path::new_long(path.to_str()).ok()).collect::<Vec<_>>();
@@ -340,6 +340,5 @@ fn set_watches(watches: &SetWatches<'_>, checks_acls: bool) -> WatchOp {
         children: paths(&watches.child),
         persistent,
         recursive,
-        checks_acls,
     }))
 }

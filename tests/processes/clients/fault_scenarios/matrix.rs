@@ -39,7 +39,7 @@ use self::versions::Versions;
 
 const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
 
-const LAST_RELEASE: &str = "fd90544b";
+const LAST_RELEASE: &str = "bc24766b";
 
 /// The most applications that share an ensemble.
 const APPLICATIONS_MAX: usize = 18;
@@ -223,9 +223,9 @@ async fn strict_all_pairs_and_random_combinations_pass() {
 #[ignore = "needs released programs: tests/run --long matrix"]
 async fn strict_matrix_finds_the_faults_of_releases() {
     let cases = [
-        (LAST_RELEASE, hidden_server(), "the lock is lost"),
-        (LAST_RELEASE, vec![BUSY_CURATOR], "the lock is lost"),
-        (LAST_RELEASE, QUEUED_KEEP_ALIVE.with_each(&LIBRARIES), "the lock is lost"),
+        ("fd90544b", hidden_server(), "the lock is lost"),
+        ("fd90544b", vec![BUSY_CURATOR], "the lock is lost"),
+        ("fd90544b", QUEUED_KEEP_ALIVE.with_each(&LIBRARIES), "the lock is lost"),
         ("eadb1449", SLOW_READ.with_each(&LIBRARIES), "a transfer has failed"),
     ];
     for (release, combinations, fault) in cases {

@@ -38,8 +38,18 @@ const SIXTH_RELEASE: &str = "eadb1449";
 
 const SEVENTH_RELEASE: &str = "fd90544b";
 
-const RELEASES: [&str; 7] =
-    [FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE, FOURTH_RELEASE, FIFTH_RELEASE, SIXTH_RELEASE, SEVENTH_RELEASE];
+const EIGHTH_RELEASE: &str = "bc24766b";
+
+const RELEASES: [&str; 8] = [
+    FIRST_RELEASE,
+    SECOND_RELEASE,
+    THIRD_RELEASE,
+    FOURTH_RELEASE,
+    FIFTH_RELEASE,
+    SIXTH_RELEASE,
+    SEVENTH_RELEASE,
+    EIGHTH_RELEASE,
+];
 
 async fn released_program(release: &'static str) -> PathBuf {
     tokio::task::spawn_blocking(move || released_binary(release)).await.unwrap()
@@ -103,8 +113,16 @@ async fn strict_rolling_upgrade_from_the_seventh_release_works_with_leaders_of_b
 
 #[tokio::test]
 #[ignore = "needs the released programs: tests/run --long updates"]
-async fn strict_all_servers_go_back_to_the_seventh_release_and_are_updated_again() {
-    let storm = updating_storm("rolling return to fd90544b", SEVENTH_RELEASE).await;
+async fn strict_rolling_upgrade_from_the_eighth_release_works_with_leaders_of_both_versions() {
+    let storm = updating_storm("rolling update from bc24766b", EIGHTH_RELEASE).await;
+    let update = async |ensemble, _| run_blocking(ensemble, update_all_with_timeline).await;
+    check(&storm.run("all servers updated", update).await);
+}
+
+#[tokio::test]
+#[ignore = "needs the released programs: tests/run --long updates"]
+async fn strict_all_servers_go_back_to_the_eighth_release_and_are_updated_again() {
+    let storm = updating_storm("rolling return to bc24766b", EIGHTH_RELEASE).await;
     let update = async |ensemble, _| run_blocking(ensemble, update_all_twice).await;
     check(&storm.run("all servers updated twice", update).await);
 }

@@ -80,8 +80,8 @@ impl Year {
     /// Follows the manual, runs `meanwhile` with the release, and upgrades again.
     fn roll_back(&mut self, release: &Path, meanwhile: impl FnOnce(&mut Year)) {
         self.site.run_on(&FOUNDERS, "cp /etc/quorate/auth.toml .");
-        let page = include_str!("../../../../docs/operating/older-releases.md");
-        self.site.follow_page(section(page, "Downgrades"), &FOUNDERS);
+        let page = include_str!("../../../../CHANGELOG.md");
+        self.site.follow_page(section(page, "Going back to 0.1.6"), &FOUNDERS);
         self.restart_with(release);
         meanwhile(self);
         self.restart_with(server_binary());

@@ -2,18 +2,18 @@
 
 use std::collections::BTreeSet;
 
-use bytes::{Buf, BufMut, Bytes};
+use bytes::Bytes;
 use prost::Message;
 use quorate_proto::v1;
 use quorate_proto::v1::channel_reply::Result as Reply;
 use quorate_proto::v1::reconfigure_request::Change;
 use quorate_proto::v1::{ErrorReason, channel_item, watch_item};
 use quorate_tests::harness::Server;
-use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::transport::Channel;
-use tonic::{Code, Request, Status};
+use tonic::{Code, Status};
 
 use super::access::{Access, Answer, CLUSTER_ADMIN, CLUSTER_READ, Caller, Callers, Outcome, ZNODE_READ, ZNODE_WRITE};
+use super::raw_grpc::{Field, STANDARD, described_files, described_methods, encode_field, send};
 use super::request_metrics;
 use super::tenant_access::{SHOP, TenantCallers};
 
@@ -22,9 +22,6 @@ const CHANNEL: &str = "SessionService/Channel";
 /// Number of the field `operations` in a `ChannelRequest`.
 const OPERATIONS_FIELD: i32 = 2;
 
-/// Start of the names of services that gRPC itself defines. The descriptors of the API do not have them.
-const STANDARD: &str = "grpc.";
-
 /// A method, or an operation of the Channel.
 struct Row {
     /// Service and method, or the type of the operation.
@@ -32,56 +29,6 @@ struct Row {
     access: Access,
     /// A request that the server can parse.
     request: Vec<u8>,
-}
-
-/// The parts of protobuf descriptors that name all entry points (`google/protobuf/descriptor.proto`).
-#[derive(Clone, PartialEq, Message)]
-struct FileSet {
-    #[prost(message, repeated, tag = "1")]
-    files: Vec<File>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct File {
-    #[prost(message, repeated, tag = "4")]
-    types: Vec<MessageType>,
-    #[prost(message, repeated, tag = "6")]
-    services: Vec<Service>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct MessageType {
-    #[prost(string, tag = "1")]
-    name: String,
-    #[prost(message, repeated, tag = "2")]
-    fields: Vec<Field>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct Field {
-    #[prost(int32, tag = "3")]
-    number: i32,
-    /// With a dot and the package before the name.
-    #[prost(string, tag = "6")]
-    type_name: String,
-    #[prost(int32, optional, tag = "9")]
-    oneof_index: Option<i32>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct Service {
-    #[prost(string, tag = "1")]
-    name: String,
-    #[prost(message, repeated, tag = "2")]
-    methods: Vec<Method>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct Method {
-    #[prost(string, tag = "1")]
-    name: String,
-    #[prost(string, tag = "2")]
-    input_type: String,
 }
 
 /// Returns all rows. The requests are for the znode at `path`.
@@ -170,6 +117,8 @@ fn rows(path: &str) -> Vec<Row> {
         ("TenantService/UpdateTenant", CLUSTER_ADMIN, tenant.clone()),
         ("TenantService/DeleteTenant", CLUSTER_ADMIN, tenant),
         ("TenantService/RevokeTokens", CLUSTER_ADMIN, revocation.encode_to_vec()),
+        ("TenantService/RevokeLeakedToken", CLUSTER_ADMIN, vec![]),
+        ("TenantService/ListRevocations", CLUSTER_ADMIN, vec![]),
         ("grpc.health.v1.Health/Check", Access::Open, vec![]),
         ("grpc.reflection.v1.ServerReflection/ServerReflectionInfo", Access::Open, vec![]),
         ("grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo", Access::Open, vec![]),
@@ -178,17 +127,6 @@ fn rows(path: &str) -> Vec<Row> {
         ("WatchCancel", ZNODE_READ, vec![]),
     ];
     rows.map(|(name, access, request)| Row { name, access, request }).into()
-}
-
-fn described_files() -> Vec<File> {
-    FileSet::decode(v1::FILE_DESCRIPTOR_SET).unwrap().files
-}
-
-/// Returns the names of all methods, and the types of their requests.
-fn described_methods(files: &[File]) -> Vec<(String, &str)> {
-    let services = files.iter().flat_map(|file| &file.services);
-    let methods = services.flat_map(|service| service.methods.iter().map(move |method| (&service.name, method)));
-    methods.map(|(service, method)| (format!("{service}/{}", method.name), method.input_type.as_str())).collect()
 }
 
 /// Returns the rows of all operations of the Channel, each with a request that has only this operation.
@@ -208,67 +146,9 @@ fn channel_requests(rows: &[Row]) -> Vec<(&Row, Vec<u8>)> {
     operation.fields.iter().filter(|field| field.oneof_index.is_some()).map(to_request).collect()
 }
 
-/// Encodes a message with one field, which is a message, too.
-fn encode_field(number: i32, message: &[u8]) -> Vec<u8> {
-    let mut encoded = Vec::new();
-    // The key has the number of the field, and 2 for the wire type.
-    for varint in [number as usize * 8 + 2, message.len()] {
-        prost::encode_length_delimiter(varint, &mut encoded).unwrap();
-    }
-    encoded.extend_from_slice(message);
-    encoded
-}
-
-/// A codec for messages that are already encoded.
-#[derive(Clone, Copy, Debug)]
-struct RawCodec;
-
-impl Codec for RawCodec {
-    type Encode = Bytes;
-    type Decode = Bytes;
-    type Encoder = RawCodec;
-    type Decoder = RawCodec;
-
-    fn encoder(&mut self) -> RawCodec {
-        RawCodec
-    }
-
-    fn decoder(&mut self) -> RawCodec {
-        RawCodec
-    }
-}
-
-impl Encoder for RawCodec {
-    type Item = Bytes;
-    type Error = Status;
-
-    fn encode(&mut self, message: Bytes, out: &mut EncodeBuf<'_>) -> Result<(), Status> {
-        out.put(message);
-        Ok(())
-    }
-}
-
-impl Decoder for RawCodec {
-    type Item = Bytes;
-    type Error = Status;
-
-    fn decode(&mut self, message: &mut DecodeBuf<'_>) -> Result<Option<Bytes>, Status> {
-        let length = message.remaining();
-        Ok(Some(message.copy_to_bytes(length)))
-    }
-}
-
 /// Sends one request, and returns the first response; an empty one if the call ends without any.
 async fn first_response(connection: &Channel, name: &str, caller: &Caller, request: &[u8]) -> Result<Bytes, Status> {
-    let mut request = Request::new(tokio_stream::once(Bytes::copy_from_slice(request)));
-    for (header, value) in caller.headers() {
-        request.metadata_mut().insert(header, value.parse().unwrap());
-    }
-    let package = if name.starts_with(STANDARD) { "" } else { "quorate.v1." };
-    let path = format!("/{package}{name}").parse().unwrap();
-    let mut grpc = tonic::client::Grpc::new(connection.clone());
-    grpc.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
-    let mut responses = grpc.streaming(request, path, RawCodec).await?.into_inner();
+    let mut responses = send(connection, name, &caller.headers(), request).await?;
     Ok(responses.message().await?.unwrap_or_default())
 }
 

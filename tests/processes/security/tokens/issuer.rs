@@ -96,7 +96,9 @@ impl Issuer {
     pub(super) fn claims(&self, changes: &Value) -> Value {
         let issued = self.created;
         let expires = self.created + 3_600;
-        let mut claims = json!({"iss": "test", "sub": "me", "aud": "quorate", "iat": issued, "exp": expires});
+        let scope = "znode:read znode:write";
+        let mut claims =
+            json!({"iss": "test", "sub": "me", "aud": "quorate", "iat": issued, "exp": expires, "scope": scope});
         let members = claims.as_object_mut().unwrap();
         members.extend(changes.as_object().unwrap().clone());
         members.retain(|_, value| !value.is_null());

@@ -210,8 +210,7 @@ async fn nothing_gets_out_of_a_protected_subtree() {
     unary.metadata_mut().insert("authorization", format!("Bearer {}", billing.user.token).parse().unwrap());
     ZnodeServiceClient::new(server.grpc().await).create(unary).await.unwrap();
     let path = format!("/tenants/shop/billing/{SECRET}-zookeeper");
-    let inherit = quorate_jute::Acl { perms: 31, scheme: "subtree".into(), id: "inherit".into() };
-    let acl = Some(vec![OPEN_ACL, inherit]);
+    let acl = Some(vec![OPEN_ACL]);
     let flags = create_flags::PERSISTENT;
     let create = Create { opcode: OpCode::Create, path: path.as_str().into(), data: None, acl, flags, ttl_ms: 0 };
     assert_eq!(call(&mut billing.zookeeper, 1, &Request::Create(create)).await, Some(0));
@@ -275,23 +274,38 @@ async fn past_of_a_protected_subtree_stays_hidden_after_a_restart() {
 }
 
 #[tokio::test]
-async fn command_line_warns_of_open_znodes_and_keeps_protection_in_exports() {
+async fn children_of_a_private_znode_are_private_and_exports_keep_protection() {
     let files = AuthFiles::create();
     let server = start_shop(&files);
     let [billing, web] = ["billing", "web"].map(|name| format!("--subject {name} --tenant shop"));
     let [billing, web] = [billing, web].map(|options| User::new(&files, &server, &options));
     billing.run("quorate create /private '' auth::cdrwa && quorate create /t && quorate export /t --file template");
-    for command in [
-        "create /private/a",
-        "create -p /private/b/c",
-        "set --upsert /private/d x",
-        "multi 'create /private/e'",
-        "import template --to /private/f",
-        "lock /private/g --exec -- true",
+    let put = r#"curl -sSf -X PUT -H "Authorization: Bearer $QUORATE_TOKEN" $URL/v1/znodes"#;
+    for (command, path) in [
+        ("quorate create /private/a", "a"),
+        ("quorate create -p /private/b/c", "b"),
+        ("quorate create -p /private/b/d", "b/d"),
+        ("quorate set --upsert /private/d x", "d"),
+        ("quorate multi 'create /private/e'", "e"),
+        ("quorate lock /private/g --exec -- quorate create /private/g/h", "g/h"),
+        (&format!("{put}/private/http/a?parents=true"), "http/a"),
+        ("mkdir files && echo x > files/a && quorate apply files --to /private/files --yes", "files/a"),
     ] {
-        let output = billing.run(&format!("quorate {command} 2>&1"));
-        assert!(output.contains("is open to all callers, although /private is private"), "{command}: {output}");
+        assert!(!billing.run(&format!("{command} 2>&1")).contains("warning"), "{command}");
+        assert_eq!(billing.run(&format!("quorate getAcl /private/{path}")), "jwt:local/billing:cdrwa\n", "{command}");
     }
+    // A caller that names the open ACL gets it, and so does the copy of an open znode.
+    billing.run("quorate create /private/named x world:anyone:cdrwa");
+    let output = billing.run("quorate import template --to /private/f 2>&1");
+    assert!(output.contains("is open to all callers, although /private is private"), "{output}");
+    let mut team = Team::new(&files, &server, "billing").await;
+    let (path, acl) = ("/tenants/shop/private/zookeeper".into(), Some(vec![OPEN_ACL]));
+    let create = Create { opcode: OpCode::Create, path, data: None, acl, flags: create_flags::PERSISTENT, ttl_ms: 0 };
+    assert_eq!(call(&mut team.zookeeper, 1, &Request::Create(create)).await, Some(0));
+    web.run("for name in named f zookeeper; do quorate get /private/$name; done");
+    billing.run("quorate create /readable '' auth::cdrwa,world:anyone:r && quorate create /readable/a");
+    web.run("quorate set /readable/a x");
+
     assert_eq!(billing.run("quorate protect /private && quorate create /private/h 2>&1").lines().count(), 2);
     assert_eq!(billing.run("quorate create /t/open 2>&1"), "/t/open\n");
 
@@ -304,7 +318,16 @@ async fn command_line_warns_of_open_znodes_and_keeps_protection_in_exports() {
     // A new ACL reaches the descendants, and a top without the entry protects nothing.
     billing.run("quorate protect /copy auth::cdrwa,jwt:local/web:r");
     assert_eq!(web.run("quorate get /copy/d"), "x");
-    assert!(billing.run("quorate setAcl /copy auth::cdrwa 2>&1").contains("/copy is no longer protected"));
+    for command in ["setAcl /copy auth::cdrwa", "setAcl -R / world:anyone:cdrwa", "multi 'setAcl /copy auth::cdrwa'"] {
+        billing.fail(&format!("quorate {command}"), 1, "--unprotect");
+    }
+    assert!(billing.run("quorate getAcl /copy").contains("subtree:protected"));
+    assert_eq!(
+        billing.run("quorate setAcl /copy auth::cdrwa --unprotect && quorate getAcl /copy"),
+        "jwt:local/billing:cdrwa\n"
+    );
+    let modes = "touch old && chmod 644 old && for file in old new; do quorate export /private --file $file; done";
+    assert_eq!(billing.run(&format!("{modes} > /dev/null; stat -c %a old new")), "600\n600\n");
     billing.run("quorate create -p /empty/key hush && quorate deleteall --yes /empty && quorate protect /empty");
     assert_eq!(web.run("quorate history /empty/key"), "");
     web.fail("quorate delete /empty", 5, "does not grant you ADMIN");

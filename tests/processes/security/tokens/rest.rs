@@ -76,6 +76,7 @@ const ROWS: &[(&str, Access, &str, &str)] = &[
     ("PUT /v1/tenants/{name}", CLUSTER_ADMIN, "/v1/tenants/temporary", r#"{"suspended":true}"#),
     ("DELETE /v1/tenants/{name}", CLUSTER_ADMIN, "/v1/tenants/temporary", ""),
     ("POST /v1/tenants/{name}/revocations", CLUSTER_ADMIN, "/v1/tenants/temporary/revocations", ""),
+    ("GET /v1/revocations", CLUSTER_ADMIN, "/v1/revocations", ""),
     ("POST /v1/revocations", CLUSTER_ADMIN, "/v1/revocations", r#"{"subject":"test/other"}"#),
     ("GET /v1/tenant", ZNODE_READ, "/v1/tenant", ""),
 ];

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_client::{Acl, Client, Error};
-use quorate_tests::harness::CertificateAuthority;
+use quorate_tests::harness::{CertificateAuthority, released_binary};
 use rcgen::{DistinguishedName, DnType, SanType};
 use serde_json::json;
 
@@ -15,6 +15,7 @@ type Names = BTreeSet<&'static str>;
 const ZNODES: [&str; 2] = ["znode:read", "znode:write"];
 const SCOPES: [&str; 6] =
     ["znode:read", "znode:write", "tenant:admin", "cluster:read", "cluster:backup", "cluster:admin"];
+const ANONYMOUS: [&str; 4] = ["znode:read", "znode:write", "cluster:read", "cluster:admin"];
 const ROLES: [&str; 3] = ["role:test/a", "role:test/b", "role:test/c"];
 const SERVICES: [&str; 2] = ["x509:URI=spiffe://mesh/a", "x509:URI=spiffe://mesh/b"];
 
@@ -23,8 +24,10 @@ const PLACES: [&str; 3] = ["", TENANTS[0], TENANTS[1]];
 
 #[derive(Debug)]
 struct AuthFile {
+    anonymous: Names,
     scopes: Names,
-    scope_required: bool,
+    /// `None` if the file does not say.
+    scope_required: Option<bool>,
     /// To whom, which scopes, and where.
     grants: Vec<(&'static str, Names, Option<&'static str>)>,
 }
@@ -46,24 +49,40 @@ fn some(random: &mut Random, all: &[&'static str], percent: u64) -> Names {
 }
 
 impl AuthFile {
-    fn draw(random: &mut Random, scope_required: bool) -> AuthFile {
+    fn draw(random: &mut Random, number: usize) -> AuthFile {
         let places =
             [None, None, Some(""), Some("bank"), Some("bank"), Some("bank"), Some("shop"), Some("shop"), Some("shop")];
         let grant = |_| {
             let scopes = &some(random, &SCOPES, 35) | &some(random, &["super"], 15);
             (one(random, &[&ROLES[..], &SERVICES].concat()), scopes, one(random, &places))
         };
-        AuthFile { grants: (0..7).map(grant).collect(), scopes: some(random, &SCOPES, 80), scope_required }
+        AuthFile {
+            grants: (0..[7, 2][number % 2]).map(grant).collect(),
+            anonymous: some(random, &ANONYMOUS, 25),
+            scopes: some(random, &SCOPES, 80),
+            scope_required: [None, None, Some(false), Some(true)][number / 2 % 4],
+        }
     }
 
     fn text(&self) -> String {
         let mut text = "tenant_claim = '/tenant'\ntenant_required = false\n".to_owned();
-        text += &format!("scopes = {}\nscope_required = {}\n", json!(self.scopes), self.scope_required);
+        text += &format!("anonymous = {}\nscopes = {}\n", json!(self.anonymous), json!(self.scopes));
+        text.extend(self.scope_required.map(|is_required| format!("scope_required = {is_required}\n")));
         for (to, scopes, place) in &self.grants {
             text += &format!("[[grant]]\nto = '{to}'\nscopes = {}\n", json!(scopes));
             text.extend(place.map(|tenant| format!("tenant = '{tenant}'\n")));
         }
         text
+    }
+
+    fn admits_all_accounts(&self) -> bool {
+        self.scope_required == Some(false)
+    }
+
+    /// Whether neither a grant nor the caller's token names a scope for it.
+    fn ignores(&self, caller: &Caller) -> bool {
+        let asks = caller.asked.as_ref().is_some_and(|asked| !asked.is_empty() || self.admits_all_accounts());
+        !asks && self.grants.iter().all(|(to, ..)| !caller.identities.contains(to))
     }
 
     /// The scopes of a caller at a place; `None` if it cannot be there.
@@ -73,8 +92,8 @@ impl AuthFile {
         let places = if placed.is_empty() { &caller.tenants } else { &placed };
         let home = if places.is_empty() || places.contains("") { "" } else { places.get(place)? };
         let mut scopes = match &caller.asked {
-            None => Names::from(ZNODES),
-            Some(asked) if asked.is_empty() && !self.scope_required => &Names::from(ZNODES) & &self.scopes,
+            None => self.anonymous.clone(),
+            Some(asked) if asked.is_empty() && self.admits_all_accounts() => &Names::from(ZNODES) & &self.scopes,
             Some(asked) => asked & &self.scopes,
         };
         if !home.is_empty() && !caller.tenants.is_empty() && !caller.tenants.contains(home) {
@@ -96,7 +115,7 @@ impl Caller {
         }
         Caller {
             identities: some(random, &ROLES, 50),
-            asked: Some(some(random, &SCOPES, 25)),
+            asked: Some(if random.between(0, 4) == 0 { Names::new() } else { some(random, &SCOPES, 25) }),
             tenants: some(random, &TENANTS, 40),
         }
     }
@@ -112,6 +131,11 @@ impl Caller {
         let caller = client.caller().await.ok().filter(|caller| caller.tenant().unwrap_or_default() == place)?;
         let scopes = SCOPES.into_iter().chain(["super"]).filter(|scope| caller.scopes().iter().any(|has| has == scope));
         Some((client, scopes.collect()))
+    }
+
+    /// Empty also if the caller cannot be at the place.
+    async fn scopes_at(&self, site: &Site, place: &str) -> Names {
+        self.enter(site, place).await.map(|(_, scopes)| scopes).unwrap_or_default()
     }
 }
 
@@ -185,7 +209,7 @@ async fn compare_actions(
 async fn rights_and_explanations_are_those_of_the_model() {
     let random = &mut Random::new("rights");
     for number in 0..8 {
-        let file = AuthFile::draw(random, number % 2 == 0);
+        let file = AuthFile::draw(random, number);
         let site = Site::start_with(&file.text(), Some(CertificateAuthority::new())).await;
         let roots = PLACES.map(|place| at(&site.root(), place));
         for _ in 0..12 {
@@ -193,16 +217,10 @@ async fn rights_and_explanations_are_those_of_the_model() {
             for (place, root) in PLACES.into_iter().zip(&roots) {
                 let entered = caller.enter(&site, place).await;
                 let scopes = entered.as_ref().map(|(_, scopes)| scopes.clone());
-                assert_eq!(scopes, file.scopes(&caller, place), "{caller:?} in {place:?} with {file:?}");
-                for removed in caller.asked.iter().flatten().filter(|_| file.scope_required) {
-                    let asked = caller.asked.as_ref().map(|asked| asked - &Names::from([*removed]));
-                    if let Some((_, fewer)) = (Caller { asked, ..caller.clone() }).enter(&site, place).await {
-                        assert!(
-                            scopes.as_ref().is_some_and(|scopes| fewer.is_subset(scopes)),
-                            "{caller:?} without {removed}"
-                        );
-                    }
-                }
+                // A certificate without a scope may be refused at once.
+                let counts = |scopes: &Names| caller.asked.is_some() || !scopes.is_empty();
+                let expected = file.scopes(&caller, place).filter(counts);
+                assert_eq!(scopes.filter(counts), expected, "{caller:?} in {place:?} with {file:?}");
                 if let Some((client, scopes)) = entered {
                     compare_actions(random, root, &client, &caller, &scopes, place).await;
                 }
@@ -212,9 +230,50 @@ async fn rights_and_explanations_are_those_of_the_model() {
 }
 
 #[tokio::test]
+async fn nobody_has_a_scope_that_nobody_has_named() {
+    let random = &mut Random::new("unnamed callers");
+    for number in 0..8 {
+        let file = AuthFile::draw(random, number);
+        let site = Site::start_with(&file.text(), Some(CertificateAuthority::new())).await;
+        for _ in 0..16 {
+            let caller = Caller::draw(random);
+            for place in PLACES {
+                let scopes = caller.scopes_at(&site, place).await;
+                let context = format!("{caller:?} has {scopes:?} in {place:?} with {file:?}");
+                assert!(!file.ignores(&caller) || scopes.is_subset(&file.anonymous), "{context}");
+                for removed in caller.asked.iter().flatten().filter(|_| !file.admits_all_accounts()) {
+                    let asked = caller.asked.as_ref().map(|asked| asked - &Names::from([*removed]));
+                    let fewer = Caller { asked, ..caller.clone() }.scopes_at(&site, place).await;
+                    assert!(fewer.is_subset(&scopes), "{context}, and {fewer:?} without {removed}");
+                }
+            }
+        }
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs the released program: tests/run --long updates"]
+async fn upgrade_gives_nobody_a_new_scope() {
+    let random = &mut Random::new("upgraded callers");
+    let release = released_binary("bc24766b");
+    for number in 0..24 {
+        let file = AuthFile::draw(random, number);
+        let start = async |program| Site::start_program(program, &file.text(), Some(CertificateAuthority::new())).await;
+        let [before, after] = [start(Some(release.clone())).await, start(None).await];
+        for _ in 0..24 {
+            let caller = Caller::draw(random);
+            for place in PLACES {
+                let [had, has] = [caller.scopes_at(&before, place).await, caller.scopes_at(&after, place).await];
+                assert!(has.is_subset(&had), "{caller:?} had {had:?} and has {has:?} in {place:?} with {file:?}");
+            }
+        }
+    }
+}
+
+#[tokio::test]
 async fn certificates_share_an_identity_only_if_they_have_the_same_names() {
     let random = &mut Random::new("certificates");
-    let site = Site::start_with("", Some(CertificateAuthority::new())).await;
+    let site = Site::start_with("anonymous = ['znode:write']", Some(CertificateAuthority::new())).await;
     // Texts that would spell other names without their escapes.
     let texts = ["a", "b", "a+DNS=b", "a+URI=b", r"a\", "URI=a", "10.0.0.1"];
     let mut owners = BTreeMap::new();

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use quorate_client::{Builder, Client, Tls};
 use quorate_tests::harness::zookeeper::Connection;
-use quorate_tests::harness::{CertificateAuthority, Server};
+use quorate_tests::harness::{CertificateAuthority, Server, ServerOptions};
 use rcgen::{DistinguishedName, SanType};
 use serde_json::{Value, json};
 
@@ -42,17 +42,26 @@ impl Site {
     }
 
     pub(super) async fn start_with(rules: &str, authority: Option<CertificateAuthority>) -> Site {
+        Site::start_program(None, rules, authority).await
+    }
+
+    /// See [`ServerOptions::program`].
+    pub(super) async fn start_program(
+        program: Option<PathBuf>,
+        rules: &str,
+        authority: Option<CertificateAuthority>,
+    ) -> Site {
         let issuer = Issuer::new(&[]);
         fs::write(issuer.auth_file().with_file_name("root.pub"), issuer.public_key_pem()).unwrap();
         write_rules(&issuer, rules);
-        let mut arguments = Vec::new();
+        let mut arguments = issuer.server_arguments();
         if let Some(authority) = &authority {
             let own = authority.issue("127.0.0.1");
             let files = [("cert", own.cert), ("key", own.key), ("client-ca", authority.ca())];
             arguments.extend(files.map(|(name, file)| format!("--tls-{name}={}", file.display())));
             arguments.push("--tls-client-auth=optional".to_owned());
         }
-        let server = issuer.start_server(&arguments.iter().map(String::as_str).collect::<Vec<_>>());
+        let server = Server::start_with(ServerOptions { program, arguments, ..ServerOptions::default() });
         let site = Site { server, issuer, authority };
         for tenant in TENANTS {
             site.root().create_tenant(tenant).await.unwrap();

@@ -75,7 +75,7 @@ fn dropped_acls<'a>(plan: &Plan<'a>) -> impl Iterator<Item = (&'a str, String)> 
 /// An export says nothing about the znodes above its root.
 pub(super) fn warn_of_missing_ancestors(present: &Present) {
     let Some(highest) = present.missing_ancestors.last() else { return };
-    let access = present.inherited(&highest.path).map_or("open to all", |_| "with the ACL of its parent");
+    let access = present.default_acl(&highest.path).map_or("open to all", |_| "with the ACL of its parent");
     let path = escape_line(&highest.path);
     print_message(format_args!(
         "warning: {path} is missing and not in the export, so it is created {access}; \
@@ -89,7 +89,9 @@ pub(crate) fn warn_of_exposure(plan: &Plan<'_>, present: &Present, is_dry_run: b
     let exposed = plan.changes.iter().filter(|change| match change {
         Change::Update(old, new) => new.acl.iter().any(is_private) && !old.acl.iter().any(is_private),
         Change::Create(new) => {
-            let is_open = new.acl.is_none() && present.inherited(&new.path).is_none();
+            let inherited =
+                if new.has_default_acl { present.default_acl(&new.path) } else { present.inherited(&new.path) };
+            let is_open = new.acl.is_none() && inherited.is_none();
             is_dry_run && is_open && present.acls_at(&new.path).any(is_private)
         }
         Change::Delete(_) => false,

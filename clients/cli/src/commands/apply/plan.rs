@@ -101,7 +101,7 @@ impl<'a> Plan<'a> {
 
     /// Size of the longest ACL that a new znode inherits.
     pub(crate) fn inherited_bytes(&self, present: &Present) -> usize {
-        let inherited = self.changes.iter().filter_map(|change| present.inherited(change.path()));
+        let inherited = self.changes.iter().filter_map(|change| present.default_acl(change.path()));
         inherited.map(acl_bytes).max().unwrap_or(0)
     }
 
@@ -121,7 +121,7 @@ impl<'a> Plan<'a> {
             } else if !self.kept.contains_key(path.as_str()) {
                 let old = &present.znodes[path];
                 let place = lineage_of(path).find(|path| wanted.contains(path));
-                let usual = place.and_then(|place| present.inherited(place)).map_or_else(Acl::open, for_descendants);
+                let usual = place.and_then(|place| present.default_acl(place)).map_or_else(Acl::open, for_descendants);
                 self.dropped_acls.extend(old.acl.iter().filter(|acl| **acl != usual).map(|acl| (path.as_str(), acl)));
                 self.changes.push(Change::Delete(old));
             }

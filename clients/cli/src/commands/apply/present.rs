@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, HashMap};
 
 use futures_util::TryStreamExt as _;
-use quorate_client::{Acl, CallOptions, Client, Consistency, CreateMode, Error, Reason, Stat, TreeNode};
+use quorate_client::{Acl, CallOptions, Client, Consistency, CreateMode, Error, Perms, Reason, Stat, TreeNode};
 use serde::Serialize;
 
 use super::plain_znode;
 use crate::commands::export_document::ImportedZnode;
-use crate::exposure::{lineage_of, parent_of};
+use crate::exposure::{grants_all, lineage_of, parent_of};
 
 /// Why a znode is not deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
@@ -102,6 +102,12 @@ impl Present {
     /// The ACL of a new znode, if it is in a protected subtree.
     pub(crate) fn inherited<'a>(&'a self, path: &'a str) -> Option<&'a Acl> {
         if self.acls_at(path).any(Acl::is_for_subtree) { self.acls_at(path).next() } else { None }
+    }
+
+    /// The ACL of a new znode that names none, unless that is the open one.
+    pub(crate) fn default_acl<'a>(&'a self, path: &'a str) -> Option<&'a Acl> {
+        let of_private_parent = || self.acls_at(path).next().filter(|acl| !grants_all(acl, Perms::READ));
+        self.inherited(path).or_else(of_private_parent)
     }
 
     pub(crate) fn belongs_to_others(&self, path: &str) -> bool {

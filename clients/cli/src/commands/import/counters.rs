@@ -45,13 +45,15 @@ fn number_in(path: &str) -> Option<u32> {
 }
 
 impl ImportedZnode {
-    /// The request that creates the copy, with this ACL or else with that of its place.
+    /// The request that creates the copy, with this ACL. Without one, the copy of an open znode is open also below a
+    /// private one, but not in a protected subtree.
     pub(crate) fn create(&self, client: &Client, acl: Option<Acl>) -> Call<Create> {
         let entry = |id: &str| AclEntry { perms: Perms::ALL, scheme: "subtree".into(), id: id.into() };
-        let mut acl = acl;
+        let open_unless_protected = || Acl([Acl::open().0, vec![entry("inherit")]].concat());
+        let mut acl = acl.or_else(|| (!self.has_default_acl).then(open_unless_protected));
         for (is_set, id) in [(self.counters.number.is_some(), "numbered"), (self.counters.is_emptied, "emptied")] {
             if is_set {
-                acl.get_or_insert_with(|| Acl([Acl::open().0, vec![entry("inherit")]].concat())).0.push(entry(id));
+                acl.get_or_insert_with(open_unless_protected).0.push(entry(id));
             }
         }
         acl.into_iter().fold(client.create(&self.path, self.data.clone()).mode(self.mode), |call, acl| call.acl(acl))

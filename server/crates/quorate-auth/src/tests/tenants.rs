@@ -4,7 +4,6 @@ use quorate_fixtures::registry::{create, name, registry, revoke, suspend};
 use quorate_tree::Tenants;
 use quorate_types::TenantChange;
 
-use super::files::wait_until;
 use super::*;
 
 /// Setting of the issuer with the scopes that its tokens may have.
@@ -34,40 +33,6 @@ fn claim_puts_caller_into_tenant_without_scopes_of_operators() {
     assert!(rights(json!({"tenant": "Big Shop"})).unwrap_err().contains("Big Shop"));
 }
 
-#[tokio::test(start_paused = true)]
-async fn new_tenant_claim_locks_no_present_caller_out() {
-    let signers = [Signer::ed25519()];
-    let auth_file = |lines: &str| format!("[issuer.test]\nkeys = \"keys.json\"\n{lines}");
-    let dir = AuthDir::with_issuer(&signers, "");
-    let authenticator = dir.load().unwrap();
-    tokio::spawn(authenticator.clone().keep_fresh(std::future::pending()));
-    let [present, member] = [json!({}), json!({"tenant": "shop"})].map(|claims| signers[0].token(&json!({}), &claims));
-    let tenants =
-        |authenticator: &Authenticator, token| verify(authenticator, token).map(|token| token.rights.tenants.clone());
-    let change = async |lines: &str| {
-        let hash = authenticator.file_hash();
-        dir.write("auth.toml", &auth_file(lines));
-        wait_until(|| authenticator.file_hash() != hash).await;
-    };
-    assert_eq!(tenants(&authenticator, &present).unwrap(), []);
-
-    let claim = "tenant_claim = \"/tenant\"\n";
-    for lines in
-        [claim.to_owned(), format!("{claim}lifetime_max = \"2h\"\n"), format!("{claim}tenant_required = false\n")]
-    {
-        change(&lines).await;
-        assert_eq!(tenants(&authenticator, &present).unwrap(), [], "{lines}");
-        assert_eq!(tenants(&authenticator, &member).unwrap(), [name("shop")], "{lines}");
-        assert_eq!(authenticator.new_tenant_claims().is_empty(), lines.contains("tenant_required"), "{lines}");
-    }
-    // After a restart, only what the file says counts.
-    assert_eq!(tenants(&dir.load().unwrap(), &present).unwrap(), []);
-    change(&format!("{claim}tenant_required = true\n")).await;
-    assert!(tenants(&authenticator, &present).is_err());
-    dir.write("auth.toml", &auth_file(claim));
-    assert!(tenants(&dir.load().unwrap(), &present).is_err());
-}
-
 #[test]
 fn grants_replace_the_tenant_of_a_token() {
     let settings = "tenant_claim = \"/tenant\"\n\
@@ -88,9 +53,8 @@ fn certificate_can_be_in_a_tenant() {
             authenticator.rights_without_token(&[Identity { scheme: "x509".to_owned(), id: subject.to_owned() }]);
         (rights.scopes(), rights.tenants)
     };
-    let scopes = Scopes::ZNODE_READ.union(Scopes::ZNODE_WRITE);
-    assert_eq!(rights("CN=shop"), (scopes.union(Scopes::TENANT_ADMIN), vec![name("shop")]));
-    assert_eq!(rights("CN=me"), (scopes.union(Scopes::CLUSTER_READ), Vec::new()));
+    assert_eq!(rights("CN=shop"), (Scopes::TENANT_ADMIN, vec![name("shop")]));
+    assert_eq!(rights("CN=me"), (Scopes::CLUSTER_READ, Vec::new()));
 }
 
 #[test]

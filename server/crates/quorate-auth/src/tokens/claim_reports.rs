@@ -1,5 +1,5 @@
 //! `ClaimReports`: says in the log what tokens lack although the auth file expects it. Such a token is accepted, so its
-//! caller cannot see why it has no role, more scopes than expected, or no tenant.
+//! caller cannot see why it has no role, no scope, or no tenant.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;

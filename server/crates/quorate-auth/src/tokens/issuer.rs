@@ -17,7 +17,7 @@ use super::token::{UnverifiedToken, quote};
 use super::verified_tokens::Fingerprint;
 use crate::file::{IssuerSettings, KeySource};
 use crate::named_file::{Faults, NamedFile};
-use crate::tenant::{IgnoredTenants, TENANT_SCOPES};
+use crate::tenant::IgnoredTenants;
 use crate::{AuthFileError, IssuerKeys, LEEWAY, Provider, Rights, TokenError, VerifiedToken};
 
 pub(crate) struct Issuer {
@@ -240,7 +240,6 @@ impl Issuer {
         };
         let roles = roles.into_iter().map(|role| identity("role", role));
         let named = scopes(claims, &settings.scope_claim, &settings.scope_prefix)?;
-        // Most identity providers know no scope of this server.
         let asked = if named.is_empty() && !settings.scope_required { Scopes::ZNODES } else { named };
         Ok(VerifiedToken {
             identities: std::iter::once(identity("jwt", subject)).chain(roles).collect(),
@@ -275,9 +274,9 @@ impl Issuer {
     /// a mistyped `tenant_claim` must not take all callers out of their tenants.
     pub(crate) fn check_missing_tenant(&self, scopes: Scopes) -> Result<(), String> {
         match &self.settings.tenant_claim {
-            Some(pointer) if self.settings.requires_tenant() && TENANT_SCOPES.contains(scopes) => Err(format!(
+            Some(pointer) if self.settings.tenant_required && Scopes::OF_TENANTS.contains(scopes) => Err(format!(
                 "it names no tenant at {pointer}, the `tenant_claim` of issuer {}; only tokens with the scope `super` \
-                 or a `cluster:` scope need none",
+                 or a `cluster:` scope need none, unless the issuer has `tenant_required = false`",
                 self.settings.name
             )),
             Some(_) | None => Ok(()),

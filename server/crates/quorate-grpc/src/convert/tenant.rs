@@ -48,7 +48,7 @@ pub(crate) fn revoke_tokens(
         return Err(Refusal::bad("subject", format!("{subject:?} is not ISSUER/SUBJECT")));
     }
     let subject = Some(subject).filter(|subject| !subject.is_empty());
-    Ok(ParsedRequest::new(Update::Tenant(TenantChange::Revoke { tenant, subject }), None))
+    Ok(ParsedRequest::new(Update::Tenant(TenantChange::Revoke { tenant, subject, issued_s: None }), None))
 }
 
 /// `own` is the caller's tenant. Reading it needs another scope than reading other tenants.

@@ -222,7 +222,7 @@ fn callers_of_a_tenant_need_not_name_it() {
         revoke_tokens(request, own).map(|parsed| parsed.op)
     };
     let op = |tenant, subject: Option<&str>| {
-        Op::from(Update::Tenant(TenantChange::Revoke { tenant, subject: subject.map(str::to_owned) }))
+        Op::from(Update::Tenant(TenantChange::Revoke { tenant, subject: subject.map(str::to_owned), issued_s: None }))
     };
     assert_eq!(revoke("", "local/me", Some(&shop)), Ok(op(Some(shop.clone()), Some("local/me"))));
     assert_eq!(revoke("", "local/me", None), Ok(op(None, Some("local/me"))));

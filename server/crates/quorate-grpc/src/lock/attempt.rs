@@ -55,9 +55,9 @@ impl Wish {
         let path = path.map_err(|_| Error::new(Code::InvalidPath, "path: too long for the names of contenders"))?;
         let read_only = |entry: &AclEntry| AclEntry { perms: entry.perms.intersection(Perms::READ), ..entry.clone() };
         // With the entry of a protected subtree, no caller could delete the contender.
-        let entries = acl.iter().filter(|entry| !SubtreeEntry::Protected.is(entry) && !SubtreeEntry::Inherit.is(entry));
-        // The subtree may have been protected since the directory was read.
-        let inherit = SubtreeEntry::Inherit.with(Perms::READ);
+        let entries = acl.iter().filter(|entry| entry.scheme != SubtreeEntry::SCHEME);
+        // The directory may be new, or may have become private since it was read.
+        let inherit = SubtreeEntry::Default.with(Perms::READ);
         let entries = entries.chain([&inherit]);
         let acl = entries.map(read_only).collect();
         let mode = CreateMode::EphemeralSequential;

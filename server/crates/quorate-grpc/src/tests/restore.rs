@@ -8,7 +8,8 @@ use quorate_proto::v1::cluster_service_client::ClusterServiceClient;
 use quorate_proto::v1::restore_request::Part;
 use quorate_storage::{Options, RealDisk, Salt, SnapshotFooter, SnapshotHeader, Storage};
 use quorate_types::{
-    ClusterId, Code, Error, LogPosition, Op, Path, Reply, Restore, RestoreTarget, ServerId, TenantName, Update, Zxid,
+    ClusterId, Code, Error, Inspection, LocalOp, LogPosition, Op, Path, Reply, Restore, RestoreTarget, ServerId,
+    TenantName, Update, Zxid,
 };
 use tonic::Status;
 use tonic_types::StatusExt as _;
@@ -52,11 +53,15 @@ async fn restore(
     let mut cluster: ClusterServiceClient<Client> = ClusterServiceClient::new(client);
     let replica = async {
         let mut taken = Vec::new();
-        for _ in 0..steps {
+        while taken.len() < steps {
             let (tag, request) = driver.call().await;
-            let Op::Update(Update::Restore(step)) = request.op else { panic!("{:?}", request.op) };
-            driver.reply(tag, RESTORE_ID, reply(&step));
-            taken.push(step);
+            let response = match request.op {
+                Op::Local(LocalOp::Inspect(Inspection::BackupOrigin(_))) => Ok(Reply::Checked),
+                Op::Local(LocalOp::Inspect(Inspection::WiderAccess { .. })) => Ok(Reply::WiderAccess(Box::default())),
+                Op::Update(Update::Restore(step)) => reply(taken.push_mut(step)),
+                other => panic!("{other:?}"),
+            };
+            driver.reply(tag, RESTORE_ID, response);
         }
         taken
     };
@@ -124,7 +129,7 @@ async fn failed_restore_is_aborted() {
 
 /// The parts of a restore into a tenant.
 fn into_tenant(tenant: &str, from: &str) -> Vec<Part> {
-    let head = v1::RestoreHead { force_cluster: false, tenant: tenant.into(), from: from.into() };
+    let head = v1::RestoreHead { tenant: tenant.into(), from: from.into(), ..Default::default() };
     [vec![Part::Head(head)], pieces(&snapshot_file(CLUSTER))].concat()
 }
 

@@ -15,6 +15,7 @@ pub(super) fn files(authority: &Authority, host: &str, trusted: &Authority) -> P
         cert: cert.into(),
         key: key.into(),
         ca: trusted.ca().into(),
+        caller_ca: None,
         name_check: NameCheck::Dialed,
         accepts_common_name: true,
     }

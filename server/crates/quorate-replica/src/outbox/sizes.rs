@@ -118,6 +118,7 @@ pub fn response_bytes(response: &Response) -> usize {
         Ok(Reply::Sessions(sessions)) => {
             sessions.iter().map(|session| ELEMENT_BYTES + path_list_bytes(&session.ephemerals)).sum()
         }
+        Ok(Reply::WiderAccess(found)) => path_list_bytes(&found.subtrees),
         Ok(Reply::Watches(watches)) => watches.watched.iter().map(|(_, paths)| path_list_bytes(paths)).sum(),
         Ok(Reply::Ensemble(ensemble)) => {
             ensemble.members.iter().map(|member| ELEMENT_BYTES + member.address.len()).sum()

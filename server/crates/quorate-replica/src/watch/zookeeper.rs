@@ -166,7 +166,7 @@ impl ZooKeeperWatches {
                 }
             }
             WatchOp::Restore(watches) => {
-                let PreviousWatches { since, data, exists, children, persistent, recursive, checks_acls } = &**watches;
+                let PreviousWatches { since, data, exists, children, persistent, recursive } = &**watches;
                 // Watches outside of the caller's tenant end without an event.
                 let is_visible = |path: &&Path| tree.is_visible(path.as_str(), caller);
                 let all = [data, exists, children, persistent, recursive].into_iter().flatten();
@@ -174,10 +174,9 @@ impl ZooKeeperWatches {
                 let [data, exists, children, persistent, recursive] =
                     [data, exists, children, persistent, recursive].map(|paths| paths.iter().filter(is_visible));
                 let since = *since;
-                let checks_acls = *checks_acls;
-                self.restore(tree, outbox, since, checks_acls, Table::Data, data, missed_data, out);
-                self.restore(tree, outbox, since, checks_acls, Table::Data, exists, missed_creation, out);
-                self.restore(tree, outbox, since, checks_acls, Table::Child, children, missed_children, out);
+                self.restore(tree, outbox, since, Table::Data, data, missed_data, out);
+                self.restore(tree, outbox, since, Table::Data, exists, missed_creation, out);
+                self.restore(tree, outbox, since, Table::Child, children, missed_children, out);
                 for path in persistent {
                     self.add_persistent(outbox, path, PERSISTENT);
                 }
@@ -253,7 +252,6 @@ impl ZooKeeperWatches {
         tree: &Tree,
         outbox: OutboxId,
         since: Zxid,
-        checks_acls: bool,
         table: Table,
         paths: impl Iterator<Item = &'a Path>,
         missed: MissedEvent,
@@ -264,7 +262,7 @@ impl ZooKeeperWatches {
                 None => self.tables.add(outbox, path.as_str(), table, Modes::STANDARD),
                 Some(event) => {
                     // Every caller may know that a znode does not exist.
-                    let acl = if checks_acls { tree.acl(path.as_str()) } else { None };
+                    let acl = tree.acl(path.as_str());
                     let mut znode = Visibility::new(tree.tenants(), path.as_str());
                     self.notify(&[outbox], event, &mut znode, Zxid::ZERO, &acl.unwrap_or(Acl::OPEN), out);
                 }

@@ -27,10 +27,12 @@ pub(super) fn of(handles: &Handles, question: &EventsQuestion) -> ListEventsResp
 }
 
 /// Returns the events of all servers that the caller may see, the oldest first; `None` if the server stops.
+/// `is_operator` says whether the ACLs let the caller see the sessions of others.
 pub async fn events(
     handles: &Handles,
     request: &ListEventsRequest,
     caller: &Caller,
+    is_operator: bool,
     deadline_ms: u64,
 ) -> Option<ListEventsResponse> {
     let may_see_ensemble = check_scope(&LeaderOp::Members.into(), caller).is_ok();
@@ -39,7 +41,7 @@ pub async fn events(
         path: request.path.clone(),
         session_id: request.session_id,
         with_ensemble: may_see_ensemble && request.path.is_empty() && request.session_id == 0,
-        sessions: visible_sessions(handles, caller),
+        sessions: if is_operator { visible_sessions(handles, caller) } else { None },
     };
     let sessions_hidden = question.sessions.is_none();
     let mut all = ListEventsResponse { sessions_hidden, ..ListEventsResponse::default() };

@@ -127,9 +127,9 @@ pub fn cluster_id(name: Option<&str>) -> ClusterId {
     ClusterId(xxh3_64(name.unwrap_or(CLUSTER_NAME).as_bytes()))
 }
 
-/// Adds the settings for the check of host names. With an auth file, the check includes servers that connect: clients
-/// may have certificates of the same authority, and must not be able to join the ensemble as servers. For the same
-/// reason, common names do not count as host names then: authorities often let clients choose theirs.
+/// Adds the settings for the check of host names. It includes servers that connect, because clients may have
+/// certificates of the same authority; only a `zoo.cfg` without an auth file keeps ZooKeeper's rule. With an auth file,
+/// common names do not count as host names: authorities often let clients choose theirs.
 fn with_name_check(files: PeerTlsFiles, settings: &Settings) -> PeerTlsFiles {
     let is_checked = settings.peer_tls_names.unwrap_or(files.name_check != NameCheck::Off);
     let name_check = match (is_checked, settings.auth.is_some() || files.name_check == NameCheck::Mutual) {
@@ -148,7 +148,14 @@ fn peer_tls_files(settings: &Settings) -> Result<Option<PeerTlsFiles>, ConfigErr
     match (peer_tls_cert, peer_tls_key, peer_tls_ca) {
         (Some(cert), Some(key), Some(ca)) => {
             let [cert, key, ca] = [cert, key, ca].map(|path| Store::from(path.clone()));
-            Ok(Some(PeerTlsFiles { cert, key, ca, name_check: NameCheck::Dialed, accepts_common_name: true }))
+            Ok(Some(PeerTlsFiles {
+                cert,
+                key,
+                ca,
+                caller_ca: None,
+                name_check: NameCheck::Mutual,
+                accepts_common_name: true,
+            }))
         }
         (None, None, None) => Ok(settings.zoo_cfg.peer_tls.clone()),
         _ => Err(ConfigError::Invalid {

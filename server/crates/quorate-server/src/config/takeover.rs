@@ -88,7 +88,7 @@ impl TakeoverSettings {
             [None, None, None] => None,
             [Some(cert), Some(key), Some(ca)] => {
                 let [cert, key, ca] = [cert, key, ca].map(Store::from);
-                Some(PeerTlsFiles { cert, key, ca, name_check, accepts_common_name: true })
+                Some(PeerTlsFiles { cert, key, ca, caller_ca: None, name_check, accepts_common_name: true })
             }
             _ => {
                 let reason = "follow_zookeeper_cert, follow_zookeeper_key and follow_zookeeper_ca must be set together";

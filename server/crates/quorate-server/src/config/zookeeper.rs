@@ -223,6 +223,8 @@ impl ZooKeeperSettings {
             unauthenticated_max: defaults.unauthenticated_max,
             words: self.zookeeper_words.map_or(Ok(defaults.words), parse_words)?,
             super_digest: self.zookeeper_super_digest.map(check_super_digest).transpose()?,
+            // The server reads the password when it has locked its data directory.
+            operator_digest: None,
             serves_read_only: self.zookeeper_read_only.unwrap_or(defaults.serves_read_only),
             allows_reconfig: self.zookeeper_reconfig.unwrap_or(defaults.allows_reconfig),
             allows_digests: self.digests.unwrap_or(defaults.allows_digests),

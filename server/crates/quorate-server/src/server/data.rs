@@ -180,6 +180,7 @@ fn open(
             history_bytes: config.history_bytes,
             read_timeout_ms: config.read_timeout.as_millis().try_into().unwrap_or(u64::MAX),
             record_authors: config.record_authors,
+            operators: super::auth::operators(config),
             enforce_quotas: config.enforce_quotas,
             guesses_quota_enforcement: config.guesses_quota_enforcement,
             write_limits: config.write_limits(),

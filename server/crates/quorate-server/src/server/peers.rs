@@ -16,6 +16,7 @@ use quorate_types::Features;
 use tokio::net::TcpSocket;
 
 use super::tasks::Tasks;
+use super::zookeeper::ZooKeeperListeners;
 use super::{StartError, peer_address, ports, recorded_addresses};
 use crate::config::{Config, Ensemble};
 
@@ -86,24 +87,28 @@ fn transport_config(config: &Config, ensemble: &Ensemble, replica: &Replica, tas
 }
 
 /// Returns what moves the APIs when `reconfig` changes their addresses; `None` for a standalone server.
-pub(super) fn relocation(config: &Config, grpc: ListenerSet, zookeeper: Option<ListenerSet>) -> Option<Relocation> {
+pub(super) fn relocation(config: &Config, grpc: ListenerSet, zookeeper: ZooKeeperListeners) -> Option<Relocation> {
     let ensemble = config.ensemble.as_ref()?;
     let mut settings = ensemble.members.get(ensemble.server)?.address.clone();
     // Only a `zoo.cfg` sets `port_fallback`.
     let is_zoo_cfg = config.port_fallback;
-    if let Some(port) = zookeeper.as_ref().map(ListenerSet::port)
-        && settings.zookeeper.is_empty()
-        && is_zoo_cfg
-    {
-        // The `server.N` line has no address for clients, so they use `clientPort`.
-        let host = settings.peer.rsplit_once(':').map_or("", |(host, _)| host);
-        settings.zookeeper = join(host, port);
+    let ZooKeeperListeners { plain, encrypted } = zookeeper;
+    let host = settings.peer.rsplit_once(':').map_or("", |(host, _)| host);
+    for (address, listeners) in [(&mut settings.zookeeper, &plain), (&mut settings.zookeeper_tls, &encrypted)] {
+        if let Some(listeners) = listeners
+            && address.is_empty()
+            && is_zoo_cfg
+        {
+            // The `server.N` line has no address for these clients, so they use `clientPort` or `secureClientPort`.
+            *address = join(host, listeners.port());
+        }
     }
     // With a `zoo.cfg`, the HTTP API may have fallen back to a port that is unknown here.
     let http = Listeners::Fixed(if is_zoo_cfg { 0 } else { config.http.port() });
-    let zookeeper_tls_port = config.zookeeper.encrypted.as_ref().map_or(0, |encrypted| encrypted.address.port());
-    let zookeeper = zookeeper.map_or(Listeners::Fixed(zookeeper_tls_port), Listeners::Movable);
-    Some(Relocation::new(&settings, Listeners::Movable(grpc), http, zookeeper))
+    let encrypted_port = config.zookeeper.encrypted.as_ref().map_or(0, |encrypted| encrypted.address.port());
+    let plain = plain.map_or(Listeners::Fixed(encrypted_port), Listeners::Movable);
+    let encrypted = encrypted.map_or(Listeners::Fixed(0), Listeners::Movable);
+    Some(Relocation::new(&settings, Listeners::Movable(grpc), http, plain, encrypted))
 }
 
 pub(super) fn load_certificates(config: &Config) -> Result<Option<Tls>, StartError> {

@@ -34,6 +34,12 @@ pub(super) struct Running {
     pub(super) tls_address: Option<SocketAddr>,
 }
 
+/// The listeners of the two ports, which can move.
+pub(super) struct ZooKeeperListeners {
+    pub(super) plain: Option<ListenerSet>,
+    pub(super) encrypted: Option<ListenerSet>,
+}
+
 impl Sockets {
     pub(super) async fn bind(config: &Config, tls: Option<Acceptor>) -> Result<Sockets, StartError> {
         let bind = async |api, address: Option<SocketAddr>| match address {
@@ -48,35 +54,41 @@ impl Sockets {
         })
     }
 
-    /// Also returns the listeners of the port without TLS, which can move.
     pub(super) fn start(
         self,
         config: &Config,
         handles: &Arc<Handles>,
         authenticator: &Authenticator,
         ports: &ClientPorts,
-    ) -> Result<(Running, Option<ListenerSet>), StartError> {
+    ) -> Result<(Running, ZooKeeperListeners), StartError> {
         let listen = |api, socket: Option<_>| socket.map(|(address, socket)| ports::listen(api, address, socket));
         let (plain, plain_address) = listen(PLAIN, self.plain).transpose()?.unzip();
         let (encrypted, tls_address) = listen(ENCRYPTED, self.encrypted).transpose()?.unzip();
         let current = plain_address.map(CurrentAddress::new);
-        let info =
-            ServerInfo { address: current.clone(), tls: tls_address.zip(self.tls.clone()), ..server_info(config) };
+        let current_tls = tls_address.map(CurrentAddress::new);
+        let info = ServerInfo {
+            address: current.clone(),
+            tls: current_tls.clone().zip(self.tls.clone()),
+            ..server_info(config)
+        };
         let tasks = &ports.tasks;
         let permits = Arc::clone(&ports.permits);
         let gate = quorate_takeover::start(&config.takeover, handles, permits, &tasks.tracker, &tasks.stop);
         let api = Api::new(Arc::clone(handles), config.zookeeper.api.clone(), info)
             .with_authenticator(authenticator.clone())
             .with_gate(gate.map_err(StartError::Thread)?);
-        if let Some((listener, tls)) = encrypted.zip(self.tls) {
-            ports.keep_fresh("zookeeper", &tls, &handles.metrics);
-            accept(ports, listener, api.clone(), Some(tls));
+        if let Some(tls) = &self.tls {
+            ports.keep_fresh("zookeeper", tls, &handles.metrics);
         }
-        let listeners = plain.zip(current).map(|(listener, current)| {
+        let serve = |listener, current, tls: Option<Acceptor>| {
             let ports = ports.clone();
             let api = api.clone();
-            ListenerSet::new(listener, current, move |listener| accept(&ports, listener, api.clone(), None))
-        });
+            ListenerSet::new(listener, current, move |listener| accept(&ports, listener, api.clone(), tls.clone()))
+        };
+        let listeners = ZooKeeperListeners {
+            plain: plain.zip(current).map(|(listener, current)| serve(listener, current, None)),
+            encrypted: encrypted.zip(current_tls).map(|(listener, current)| serve(listener, current, self.tls)),
+        };
         Ok((Running { api, plain_address, tls_address }, listeners))
     }
 }

@@ -1,17 +1,18 @@
 //! Preparation of `SetData`, `SetAcl` and `Check`.
 
+use alloc::format;
 use alloc::string::String;
 
 use bytes::Bytes;
 use quorate_types::txn::RequestKind;
-use quorate_types::{Acl, AclEntry, Code, CreateMode, Error, Path, Perms, Precondition, SubtreeEntry, TxnOp};
+use quorate_types::{Acl, AclEntry, Code, CreateMode, Error, Path, Perms, Precondition, Scopes, SubtreeEntry, TxnOp};
 
 use super::create::Create;
 use super::overlay::ZnodeState;
 use super::preparation::{self, Preparation};
 use super::quota_access::QuotaChange;
 use crate::quotas::Usage;
-use crate::{reserved, znode};
+use crate::{acl, describe_grant, reserved, znode};
 
 impl Preparation<'_> {
     /// Sets the data. If the znode is missing and `create` has an ACL, creates it with that ACL.
@@ -58,6 +59,7 @@ impl Preparation<'_> {
         let acl = self.normalize_without(&[SubtreeEntry::Unchanged], entries)?;
         let state = self.existing(path)?;
         self.check_permission(path, &state, Perms::ADMIN)?;
+        self.check_shared_acl(path)?;
         self.check_quota_access(path, QuotaChange::Acl)?;
         preparation::check_precondition(path, precondition, state.stat.aversion, state.stat.mzxid)?;
         if acl.protects_subtree() && state.stat.num_children > 0 && !SubtreeEntry::Unchanged.is_in(entries) {
@@ -65,6 +67,19 @@ impl Preparation<'_> {
         }
         // The last operation of the txn determines the reply.
         self.replace_acl(path, state, acl)
+    }
+
+    /// The ACLs of these znodes decide who may restore a backup or set a quota, so they belong to the operators.
+    fn check_shared_acl(&self, path: &str) -> Result<(), Error> {
+        let is_shared = ["/", reserved::ZOOKEEPER, reserved::QUOTA].contains(&path);
+        if !is_shared || self.caller.scopes.contains(Scopes::CLUSTER_ADMIN) || acl::is_super(self.caller) {
+            return Ok(());
+        }
+        let mut detail = String::from("this ACL concerns all callers, so changing it needs the scope cluster:admin");
+        if let Some(grant) = describe_grant(&self.caller.identities, Scopes::CLUSTER_ADMIN) {
+            detail = format!("{detail}; an operator can add {grant}");
+        }
+        Err(Error::at(Code::NoAuth, path, detail))
     }
 
     pub(super) fn replace_acl(&mut self, path: &str, mut state: ZnodeState, acl: Acl) -> Result<(), Error> {

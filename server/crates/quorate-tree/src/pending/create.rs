@@ -40,15 +40,23 @@ impl Preparation<'_> {
         if !create.mode.is_sequential() {
             check_not_prefix(create.path)?;
         }
-        let instructions = [SubtreeEntry::Inherit, SubtreeEntry::Numbered, SubtreeEntry::Emptied];
+        let instructions =
+            [SubtreeEntry::Default, SubtreeEntry::Inherit, SubtreeEntry::Numbered, SubtreeEntry::Emptied];
         let acl = self.normalize_without(&instructions, create.acl)?;
+        let find = |instruction: SubtreeEntry| {
+            Some((instruction, create.acl.iter().find(|entry| instruction.is(entry))?.perms))
+        };
+        let inheritance = SubtreeEntry::INHERITING.into_iter().find_map(find);
         // `/` and the roots of tenants count as their own parents, so creating one fails with `NODE_EXISTS` or
         // `NO_AUTH`.
         let is_root = !create.mode.is_sequential() && self.tree.tenants().is_root(path);
         let parent = if is_root { path } else { path::parent(path).unwrap_or(path) };
         if self.znode(parent).is_none() {
             match (create.parents, create.kind) {
-                (true, RequestKind::Single | RequestKind::DeleteTree) => self.create_ancestors(parent, &acl)?,
+                (true, RequestKind::Single | RequestKind::DeleteTree) => {
+                    let instruction = inheritance.map_or(SubtreeEntry::Inherit, |(instruction, _)| instruction);
+                    self.create_ancestors(parent, &acl, instruction)?;
+                }
                 (true, RequestKind::Multi) => {
                     let detail = "a multi does not create missing parents: add a create for each";
                     return Err(Error::at(Code::BadArguments, path, detail));
@@ -59,8 +67,8 @@ impl Preparation<'_> {
                 }
             }
         }
-        let inherit = create.acl.iter().find(|entry| SubtreeEntry::Inherit.is(entry));
-        let acl = inherit.and_then(|inherit| self.inherited(parent, inherit.perms)).unwrap_or(acl);
+        let acl =
+            inheritance.and_then(|(instruction, perms)| self.inherited(parent, instruction, perms)).unwrap_or(acl);
         self.create_one(parent, path, create.mode, create.data.cloned(), acl)?;
         let [is_numbered, is_emptied] = SubtreeEntry::FOR_COPIES.map(|instruction| instruction.is_in(create.acl));
         if !is_numbered && !is_emptied {
@@ -87,14 +95,14 @@ impl Preparation<'_> {
     }
 
     /// Creates `lowest` after its missing ancestors, each with all checks of a create.
-    fn create_ancestors(&mut self, lowest: &str, acl: &Acl) -> Result<(), Error> {
+    fn create_ancestors(&mut self, lowest: &str, acl: &Acl, instruction: SubtreeEntry) -> Result<(), Error> {
         let mut missing = Vec::new();
         let mut next = Some(lowest);
         while let Some(path) = next.filter(|path| self.znode(path).is_none()) {
             missing.push(path);
             next = path::parent(path);
         }
-        let inherited = next.and_then(|existing| self.inherited(existing, Perms::ALL));
+        let inherited = next.and_then(|existing| self.inherited(existing, instruction, Perms::ALL));
         let acl = inherited.as_ref().unwrap_or(acl);
         for ancestor in missing.into_iter().rev() {
             let parent = path::parent(ancestor).expect("the root is never missing");

@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 
 use quorate_types::limits::DELETE_TREE_MAX;
 use quorate_types::txn::RequestKind;
-use quorate_types::{Acl, AclEntry, Code, Error, Perms, SubtreeEntry, path};
+use quorate_types::{Acl, AclEntry, Caller, Code, Error, Perms, SubtreeEntry, path};
 
 use super::overlay::ZnodeState;
 use super::preparation::Preparation;
@@ -20,11 +20,17 @@ impl Preparation<'_> {
         acl::normalize_within(others, self.caller, self.policy.limits.acl_entries)
     }
 
-    /// The ACL that a child of `parent` inherits, with at most the permissions `perms`. `None` outside of protected
-    /// subtrees, and below a znode that was opened in one.
-    pub(super) fn inherited(&self, parent: &str, perms: Perms) -> Option<Acl> {
+    /// The ACL that a child of `parent` inherits by one of [`SubtreeEntry::INHERITING`], with at most the permissions
+    /// `perms`. `None` if the instruction does not apply there.
+    pub(super) fn inherited(&self, parent: &str, instruction: SubtreeEntry, perms: Perms) -> Option<Acl> {
         let acl = self.znode(parent)?.acl;
-        (!acl.is_open() && self.overlay.is_protected(self.tree, parent)).then(|| for_descendants(&acl, perms))
+        if acl.is_open() {
+            return None;
+        }
+        let is_private = || !acl::permits(&acl, &Caller::anonymous(), Perms::READ);
+        let applies =
+            instruction == SubtreeEntry::Default && is_private() || self.overlay.is_protected(self.tree, parent);
+        applies.then(|| for_descendants(&acl, perms))
     }
 
     /// Gives the ACL of `top` to its descendants, except for other protected subtrees, tenants, and reserved znodes.
@@ -63,8 +69,7 @@ impl Preparation<'_> {
 
 /// Whether the znode is ephemeral and read-only, like those that `LockService` creates.
 fn is_contender(ZnodeState { kind, acl, .. }: &ZnodeState) -> bool {
-    let only_reads = |entry: &AclEntry| entry.perms.union(Perms::READ) == Perms::READ;
-    kind.owner().is_some() && acl.restricted().is_some_and(|entries| entries.iter().all(only_reads))
+    kind.owner().is_some() && acl.is_read_only()
 }
 
 fn for_descendants(acl: &Acl, perms: Perms) -> Acl {

@@ -30,9 +30,6 @@ pub(super) enum QuotaChange {
 impl Preparation<'_> {
     /// Checks a change of the znode at `path`, if it belongs to a quota.
     pub(super) fn check_quota_access(&mut self, path: &str, change: QuotaChange) -> Result<(), Error> {
-        if change == QuotaChange::Acl && [reserved::ZOOKEEPER, reserved::QUOTA].contains(&path) {
-            return self.check_acl_above_quotas(path);
-        }
         let Some(below) = path.strip_prefix(reserved::QUOTA).filter(|below| below.starts_with('/')) else {
             return Ok(());
         };
@@ -69,15 +66,6 @@ impl Preparation<'_> {
             return Err(Error::at(Code::NoAuth, path, detail));
         }
         Ok(())
-    }
-
-    /// Such an ACL could keep the operators from all quotas. So it is theirs, until they give it to certain callers.
-    fn check_acl_above_quotas(&self, path: &str) -> Result<(), Error> {
-        let is_given = !acl::permits(&self.existing(path)?.acl, &Caller::anonymous(), Perms::ADMIN);
-        if is_given || self.caller.scopes.contains(Scopes::CLUSTER_ADMIN) || acl::is_super(self.caller) {
-            return Ok(());
-        }
-        Err(Error::at(Code::NoAuth, path, "this ACL decides who may set quotas: it needs the scope cluster:admin"))
     }
 
     /// Visits the subtree, as counting the usage of a new quota does. Leaves out ephemerals, because no ACL grants

@@ -227,8 +227,8 @@ fn put_data(out: &mut Vec<u8>, data: Option<&[u8]>) {
 }
 
 fn put_acl(out: &mut Vec<u8>, acl: &[AclEntry]) {
-    // Servers of earlier releases do not add this entry, and may have got another attempt of the request.
-    let acl = acl.iter().filter(|entry| !SubtreeEntry::Inherit.is(entry));
+    // The APIs add these entries, which differ between releases. Another server may have got another attempt.
+    let acl = acl.iter().filter(|entry| !SubtreeEntry::INHERITING.iter().any(|instruction| instruction.is(entry)));
     out.put_u32_le(acl.clone().count() as u32);
     for AclEntry { perms, scheme, id } in acl {
         out.put_u32_le(perms.0);

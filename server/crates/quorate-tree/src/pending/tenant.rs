@@ -64,14 +64,14 @@ impl Preparation<'_> {
                 let record = self.record_of(name, None)?;
                 self.set_record(name, RecordData { state: TenantState::Deleting, ..record })
             }
-            TenantChange::Revoke { tenant: None, subject: None } => {
+            TenantChange::Revoke { tenant: None, subject: None, .. } => {
                 Err(Error::new(Code::BadArguments, "name a tenant, a subject, or both"))
             }
-            TenantChange::Revoke { tenant, subject } => {
+            TenantChange::Revoke { tenant, subject, issued_s } => {
                 if let Some(name) = tenant {
                     self.record_of(name, None)?;
                 }
-                self.revoke(tenant.as_ref().map_or(ALL, |name| name.as_str()), subject.as_deref())
+                self.revoke(tenant.as_ref(), subject.as_deref(), *issued_s)
             }
         }
     }
@@ -110,7 +110,7 @@ impl Preparation<'_> {
         let record = RecordData { id: TenantId(self.zxid), state: TenantState::Active, limits };
         if previous.is_some() {
             // Tokens for the earlier tenant of this name may still be valid.
-            self.revoke(name.as_str(), None)?;
+            self.revoke(Some(name), None, None)?;
             return self.set_record(name, record);
         }
         self.create_if_missing(reserved::TENANT_REGISTRY, &Acl::new(Vec::new()))?;
@@ -136,13 +136,20 @@ impl Preparation<'_> {
     }
 
     /// Adds a revocation of all tokens that were issued until this txn, or only of those of `subject`.
-    fn revoke(&mut self, name: &str, subject: Option<&str>) -> Result<(), Error> {
+    fn revoke(
+        &mut self,
+        tenant: Option<&TenantName>,
+        subject: Option<&str>,
+        issued_s: Option<u64>,
+    ) -> Result<(), Error> {
+        let mut until_s = seconds_of(self.time_ms).max(issued_s.unwrap_or_default());
         self.create_if_missing(reserved::TENANT_REGISTRY, &Acl::new(Vec::new()))?;
-        let record = record_path(name);
+        let record = record_path(tenant.map_or(ALL, TenantName::as_str));
         self.create_if_missing(&record, &Acl::new(Vec::new()))?;
         if subject.is_none() {
             // The new revocation includes the earlier ones. If their deletes do not all fit into this txn, some stay.
             self.delete_leaves_first(&record, DeletedPart::Descendants)?;
+            until_s = self.tree.tenants().revoked_in(tenant).map(|revoked| revoked.until_s).fold(until_s, u64::max);
         }
         let checkpoints = u32::from(self.znode(&path::join(&record, CHECKPOINT)).is_some());
         if self.existing(&record)?.stat.num_children - checkpoints >= REVOCATIONS_MAX {
@@ -152,7 +159,6 @@ impl Preparation<'_> {
             );
             return Err(Error::new(Code::TooMany, detail));
         }
-        let until_s = seconds_of(self.time_ms);
         let path = path::join(&record, REVOCATION);
         let mode = CreateMode::TtlSequential { ttl_ms: TOKENS_EXPIRE_MS };
         self.create_internal(&path, mode, Some(revocation_text(until_s, subject)), Acl::new(Vec::new()))

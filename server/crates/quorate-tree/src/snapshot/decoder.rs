@@ -327,7 +327,7 @@ impl SnapshotDecoder {
         record.set_stat(&mut znode);
         let id = self.tree.slab.insert(znode);
         if let NodeKind::Ephemeral(session) = kind {
-            self.tree.sessions.add_ephemeral(session, id);
+            self.tree.add_ephemeral(session, id);
         }
         Ok(id)
     }

@@ -91,6 +91,11 @@ impl Revocations {
         until_s("").max(until_s(subject)).is_some_and(|until_s| issued_s <= until_s)
     }
 
+    /// Each subject in order, with its latest revocation.
+    pub(super) fn latest(&self) -> impl Iterator<Item = (&str, u64)> {
+        self.by_subject.iter().filter_map(|(subject, seconds)| Some((subject.as_str(), *seconds.last()?)))
+    }
+
     pub(super) fn add(&mut self, number: u64, kind: Kind, subject: &str, until_s: u64) {
         self.by_number.insert(number, kind);
         let seconds = self.by_subject.entry(String::from(subject)).or_default();

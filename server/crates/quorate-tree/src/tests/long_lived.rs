@@ -51,7 +51,9 @@ fn sign(ensemble: &TestEnsemble, subject: &str) -> Token {
 }
 
 fn revoke(ensemble: &mut TestEnsemble, tenant: Option<TenantName>, subject: Option<&str>) {
-    ensemble.run(&Update::Tenant(TenantChange::Revoke { tenant, subject: subject.map(String::from) })).unwrap();
+    ensemble
+        .run(&Update::Tenant(TenantChange::Revoke { tenant, subject: subject.map(String::from), issued_s: None }))
+        .unwrap();
 }
 
 fn is_accepted(ensemble: &TestEnsemble, token: &Token) -> bool {

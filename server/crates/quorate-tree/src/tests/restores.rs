@@ -287,7 +287,11 @@ fn restore_merges_registries_of_tenants() {
         })
     };
     let revoke = |tenant: &str, subject: &str| {
-        Update::Tenant(TenantChange::Revoke { tenant: Some(name(tenant)), subject: Some(subject.into()) })
+        Update::Tenant(TenantChange::Revoke {
+            tenant: Some(name(tenant)),
+            subject: Some(subject.into()),
+            issued_s: None,
+        })
     };
     let mut source = TestEnsemble::new();
     for tenant in ["both", "gone", "old"] {

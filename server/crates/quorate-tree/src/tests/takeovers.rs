@@ -137,7 +137,9 @@ fn revoked_token_does_not_change_zookeepers_digest() {
     let mut ensemble = TestEnsemble::following();
     let before = ensemble.leader.zookeeper_digest;
     assert!(before.is_some());
-    ensemble.run(&Update::Tenant(TenantChange::Revoke { tenant: None, subject: Some("alice".into()) })).unwrap();
+    ensemble
+        .run(&Update::Tenant(TenantChange::Revoke { tenant: None, subject: Some("alice".into()), issued_s: None }))
+        .unwrap();
     assert!(ensemble.leader.stat("/zookeeper/tenants").is_some());
     assert_eq!(ensemble.leader.zookeeper_digest, before);
     assert_consistent(&mut ensemble.leader);

@@ -279,7 +279,7 @@ fn revocations_match_tenant_and_subject() {
         let tenant = tenant.map(name);
         let subject = subject.map(ToString::to_string);
         ensemble.wall_ms += 1_000;
-        code(ensemble.run(&Update::Tenant(TenantChange::Revoke { tenant, subject })))
+        code(ensemble.run(&Update::Tenant(TenantChange::Revoke { tenant, subject, issued_s: None })))
     };
     assert_eq!(revoke(None, None), Some(Code::BadArguments));
     assert_eq!(revoke(Some("c"), None), Some(Code::NoNode));
@@ -299,7 +299,7 @@ fn revocations_expire_one_by_one() {
     let mut ensemble = setup();
     let tenant = Some(name("a"));
     let subject = Some(String::from("local/one"));
-    let revoke = Update::Tenant(TenantChange::Revoke { tenant, subject });
+    let revoke = Update::Tenant(TenantChange::Revoke { tenant, subject, issued_s: None });
     ensemble.prepare(&revoke);
     assert!(!ensemble.pending.is_blocked(), "no other request has to wait");
     ensemble.apply_all();
@@ -321,7 +321,7 @@ fn revocation_of_all_tokens_replaces_earlier_ones() {
     for subject in [Some("local/one"), Some("local/two"), None, Some("local/three")] {
         let tenant = Some(name("a"));
         let subject = subject.map(ToString::to_string);
-        ensemble.run(&Update::Tenant(TenantChange::Revoke { tenant, subject })).unwrap();
+        ensemble.run(&Update::Tenant(TenantChange::Revoke { tenant, subject, issued_s: None })).unwrap();
     }
     assert_eq!(ensemble.stat("/zookeeper/tenants/a").num_children, 2);
     assert!(ensemble.leader.tenants().is_revoked(Some(&name("a")), "local/one", 1));
@@ -361,7 +361,7 @@ fn administrators_pass_the_acls_of_their_tenant() {
     assert_eq!(code(ensemble.read(&get("/tenants/b/x"))), Some(Code::NoAuth));
     let revoke = |tenant: &str| {
         let tenant = Some(name(tenant));
-        Op::from(Update::Tenant(TenantChange::Revoke { tenant, subject: None }))
+        Op::from(Update::Tenant(TenantChange::Revoke { tenant, subject: None, issued_s: None }))
     };
     let check = |op: Op| check_scope(&op, &ensemble.caller).is_ok();
     assert!(check(revoke("a")) && !check(revoke("b")));

@@ -35,14 +35,14 @@ pub trait Encode {
     fn put(&self, out: &mut Vec<u8>);
 
     /// Whether the operation may change a quota, for which the leader has to know if its caller is an operator.
-    fn concerns_quotas(&self) -> bool {
+    fn depends_on_admin_scope(&self) -> bool {
         false
     }
 }
 
 impl Encode for Forwarded {
-    fn concerns_quotas(&self) -> bool {
-        matches!(self, Forwarded::Propose(op) if op.concerns_quotas())
+    fn depends_on_admin_scope(&self) -> bool {
+        matches!(self, Forwarded::Propose(op) if op.depends_on_admin_scope())
     }
 
     fn put(&self, out: &mut Vec<u8>) {
@@ -56,7 +56,7 @@ impl Encode for Forwarded {
 /// Appends the fields of a request that the leader needs. The deadline is not among them, because the clocks of two
 /// servers differ: followers send the remaining time instead.
 pub fn put_request(out: &mut Vec<u8>, request: &Request<impl Encode>) {
-    put_caller(out, &request.caller, request.op.concerns_quotas());
+    put_caller(out, &request.caller, request.op.depends_on_admin_scope());
     match &request.session {
         None => out.put_u8(0),
         Some((id, secret)) => {
@@ -129,8 +129,8 @@ const TAKEOVER_STEP: u8 = 13;
 const TAKEOVER_REQUEST: u8 = 14;
 
 impl Encode for Proposal {
-    fn concerns_quotas(&self) -> bool {
-        matches!(self, Proposal::Update(update) if update.changes_quota())
+    fn depends_on_admin_scope(&self) -> bool {
+        matches!(self, Proposal::Update(update) if update.depends_on_admin_scope())
     }
 
     fn put(&self, out: &mut Vec<u8>) {

@@ -7,7 +7,7 @@ use std::time::Instant;
 use quorate_auth::TokenError;
 use quorate_jute::{OpCode, Response, Text};
 use quorate_tree::check_scope;
-use quorate_types::{Caller, Code, LocalOp, Origin, Update, WatchOp};
+use quorate_types::{Caller, Code, LocalOp, Op, Origin, Update, WatchOp};
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::{AwaitedReply, ClientConnection, Disconnected, Outcome, PendingRequest};
@@ -173,6 +173,17 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
             return AwaitedReply::Known(reply);
         }
         self.send_to_replica(LocalOp::Watch(WatchOp::UpdateCaller).into(), |_| AwaitedReply::Authenticated(reply))
+    }
+
+    /// Logs which scope a request lacks, because the client receives only an error code.
+    pub(super) fn log_missing_scope(&self, op: &Op) {
+        let is_of_session = matches!(op, Op::Local(LocalOp::Touch) | Op::Update(Update::CloseSession));
+        if !is_of_session
+            && let Err(error) = check_scope(op, &self.caller)
+            && self.allow_log(error.detail())
+        {
+            tracing::info!(peer = %self.registration.peer(), reason = error.detail(), "request denied");
+        }
     }
 
     /// Logs why an authentication failed, because the client receives only an error code.

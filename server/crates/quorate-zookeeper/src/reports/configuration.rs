@@ -50,7 +50,7 @@ impl Configuration {
         let config = &api.config;
         Configuration {
             client_port: port(address.as_ref().map(CurrentAddress::get)),
-            secure_client_port: port(tls.as_ref().map(|(address, _)| *address)),
+            secure_client_port: port(tls.as_ref().map(|(address, _)| address.get())),
             sizes: DirectorySizes::of(&data_dir),
             data_log_dir: data_dir.clone(),
             data_dir,

@@ -21,7 +21,7 @@ fn following_needs_the_support_of_all_members() {
     [TWO, THREE, ONE].into_iter().for_each(|server| transfer_leadership(&mut world, server));
     assert!(has_begun(&mut world));
     assert_eq!(code(world.request(THREE, TakeoverRequest::Status)), None);
-    let revoke = TenantChange::Revoke { tenant: None, subject: Some("alice".into()) };
+    let revoke = TenantChange::Revoke { tenant: None, subject: Some("alice".into()), issued_s: None };
     assert_eq!(code(world.request(THREE, Update::Tenant(revoke))), None);
 }
 

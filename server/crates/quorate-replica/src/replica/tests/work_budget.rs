@@ -91,8 +91,7 @@ fn flush_is_due_once_the_budget_is_spent() {
     check(LocalOp::MultiRead(reads.into()), 10);
     let [data, exists, children, persistent, recursive] = [(); 5].map(|()| std::vec![path("/large"); 200]);
     let since = Zxid::ZERO;
-    let checks_acls = true;
-    let watches = quorate_types::PreviousWatches { since, data, exists, children, persistent, recursive, checks_acls };
+    let watches = quorate_types::PreviousWatches { since, data, exists, children, persistent, recursive };
     check(LocalOp::Watch(WatchOp::Restore(watches.into())), 5);
 }
 

@@ -182,7 +182,6 @@ fn watches_outside_of_the_tenant_are_refused() {
             children: paths(),
             persistent: paths(),
             recursive: paths(),
-            checks_acls: false,
         }));
         assert_eq!(world.operate(1, &caller, &restore), Some(Ok(Reply::WatchDone)));
         assert_eq!((world.take_lines(), world.watches.count()), (Vec::new(), 0), "{at}");

@@ -309,7 +309,6 @@ fn restoring_sends_missed_events_and_adds_the_other_watches() {
             children: list("c"),
             persistent: list("p"),
             recursive: list("r"),
-            checks_acls: false,
         }));
         assert_eq!(world.operate(1, &anyone(), &op), Some(Ok(Reply::WatchDone)));
         assert_eq!(world.take_lines(), expected, "{letter} {at} since {since}");
@@ -349,7 +348,6 @@ fn restoring_with_checked_acls_sends_only_readable_events() {
             children: vec![path("/s")],
             persistent: vec![],
             recursive: vec![],
-            checks_acls: true,
         }));
         assert_eq!(world.operate(1, caller, &op), Some(Ok(Reply::WatchDone)));
         assert_eq!(world.watches.count(), 0, "each watch has missed an event, and ends");
@@ -371,7 +369,6 @@ fn restored_watches_are_triggered() {
         children: vec![path("/a")],
         persistent: vec![path("/a/b")],
         recursive: vec![path("/a/b/c")],
-        checks_acls: true,
     }));
     world.operate(1, &anyone(), &op);
     assert_eq!(world.watches.count(), 6);
@@ -474,7 +471,6 @@ fn watched_paths_of_a_connection_are_limited() {
         children: vec![],
         persistent: vec![],
         recursive: vec![],
-        checks_acls: false,
     }));
     assert_exceeded(world.operate(1, &anyone(), &restore).unwrap().map(|_| ()));
     assert_eq!(world.operate(2, &anyone(), &add_persistent("/c")), Some(Ok(Reply::WatchDone)));
@@ -498,7 +494,6 @@ fn path_with_several_restored_watches_counts_once() {
         children: vec![path("/a")],
         persistent: vec![path("/a")],
         recursive: vec![path("/a")],
-        checks_acls: false,
     }));
     assert_eq!(world.operate(1, &anyone(), &op), Some(Ok(Reply::WatchDone)));
 }

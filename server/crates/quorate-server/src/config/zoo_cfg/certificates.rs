@@ -10,7 +10,7 @@ use super::Properties;
 /// Returns the certificates of the API for ZooKeeper's clients; `None` without a key store.
 pub(super) fn api_files(properties: &Properties) -> Result<Option<TlsFiles>, String> {
     let Some(keys) = find_store(properties, "ssl.keyStore") else { return Ok(None) };
-    let trusted = find_store(properties, "ssl.trustStore");
+    let trusted = find_store(properties, "ssl.server.trustStore").or_else(|| find_store(properties, "ssl.trustStore"));
     let is_required = match properties.get("ssl.clientAuth").map(|text| text.to_ascii_lowercase()).as_deref() {
         None | Some("need" | "") => true,
         Some("want") => false,
@@ -28,6 +28,7 @@ pub(super) fn peer_files(properties: &Properties) -> Result<PeerTlsFiles, String
     let store = |name: &str| find_store(properties, name).ok_or_else(|| format!("sslQuorum needs {name}.location"));
     let keys = store("ssl.quorum.keyStore")?;
     let ca = store("ssl.quorum.trustStore")?;
+    let caller_ca = find_store(properties, "ssl.quorum.server.trustStore");
     let verifies_callers =
         properties.get("ssl.quorum.clientHostnameVerification").is_some_and(|value| value.eq_ignore_ascii_case("true"));
     let name_check =
@@ -39,7 +40,7 @@ pub(super) fn peer_files(properties: &Properties) -> Result<PeerTlsFiles, String
                 return Err(format!("ssl.quorum.hostnameVerification cannot be {other:?}: use true or false"));
             }
         };
-    Ok(PeerTlsFiles { cert: keys.clone(), key: keys, ca, name_check, accepts_common_name: true })
+    Ok(PeerTlsFiles { cert: keys.clone(), key: keys, ca, caller_ca, name_check, accepts_common_name: true })
 }
 
 /// Returns a warning if zoo.cfg does not say whether servers verify the host names of servers that connect to them.

@@ -214,6 +214,11 @@ const KEYS: &[(&str, KeySupport)] = &[
     ("ssl.trustStore.password", Supported),
     ("ssl.trustStore.passwordPath", Supported),
     ("ssl.trustStore.type", Supported),
+    ("ssl.server.trustStore.location", Supported),
+    ("ssl.server.trustStore.password", Supported),
+    ("ssl.server.trustStore.passwordPath", Supported),
+    ("ssl.server.trustStore.type", Supported),
+    ("ssl.client.keyStore", Internal),
     ("ssl.clientAuth", Supported),
     ("ssl.protocol", Fixed(&["TLSv1.2", "TLSv1.3", "TLS"], PROTOCOLS)),
     ("ssl.enabledProtocols", Fixed(&["TLSv1.2", "TLSv1.3", "TLSv1.2,TLSv1.3", "TLSv1.3,TLSv1.2"], PROTOCOLS)),
@@ -242,6 +247,12 @@ const KEYS: &[(&str, KeySupport)] = &[
     ("ssl.quorum.trustStore.password", Supported),
     ("ssl.quorum.trustStore.passwordPath", Supported),
     ("ssl.quorum.trustStore.type", Supported),
+    ("ssl.quorum.server.trustStore.location", Supported),
+    ("ssl.quorum.server.trustStore.password", Supported),
+    ("ssl.quorum.server.trustStore.passwordPath", Supported),
+    ("ssl.quorum.server.trustStore.type", Supported),
+    ("ssl.quorum.client.keyStore", Only(NONE, "a server has one certificate, in ssl.quorum.keyStore.location")),
+    ("ssl.quorum.sslProvider", Internal),
     ("ssl.quorum.hostnameVerification", Supported),
     ("ssl.quorum.clientAuth", Fixed(&["need"], "servers always verify each other's certificates")),
     ("ssl.quorum.protocol", Internal),
@@ -391,7 +402,15 @@ pub(super) fn warnings(properties: &Properties) -> Result<Vec<String>, String> {
             }),
             None => {
                 let nearest = find_nearest(key, KEYS.iter().map(|(known, _)| *known));
-                warnings.push(format!("unknown key {key} has no effect{}", suggestion(nearest)));
+                // Such a key may be meant to keep somebody out.
+                if key.starts_with("ssl.") {
+                    rejected.push(format!(
+                        "unknown key {key} concerns TLS, so it cannot be ignored{}",
+                        suggestion(nearest)
+                    ));
+                } else {
+                    warnings.push(format!("unknown key {key} has no effect{}", suggestion(nearest)));
+                }
             }
         }
     }

@@ -285,6 +285,37 @@ fn refuses_to_start_beside_data_that_was_not_imported() {
 }
 
 #[test]
+fn trust_stores_for_servers_decide_who_may_connect() {
+    let stores = |prefix: &str| {
+        format!("{prefix}.keyStore.location=k\n{prefix}.trustStore.location=t\n{prefix}.server.trustStore.location=s\n")
+    };
+    let lines = format!("{}{}sslQuorum=true\nsecureClientPort=2281\n", stores("ssl"), stores("ssl.quorum"));
+    let config = ConfigDir::with(&format!("{lines}server.1=a:1:2\nserver.2=b:1:2"), Some("1")).resolve(&[]);
+    assert!(config.zookeeper.encrypted.unwrap().files.clients.unwrap().ca.path.ends_with("s"));
+    let of_peers = config.ensemble.unwrap().tls.unwrap();
+    assert!(of_peers.ca.path.ends_with("t") && of_peers.caller_ca.unwrap().path.ends_with("s"));
+
+    for key in ["ssl.server.truststore.location", "ssl.quorum.client.keyStore.location"] {
+        let error = ConfigDir::with(&format!("clientPort=2181\n{key}=x"), None).try_resolve(&[]).unwrap_err();
+        assert!(error.to_string().contains(key), "{error}");
+    }
+}
+
+#[test]
+fn last_part_of_the_own_line_is_the_port_for_tls() {
+    let local = |port| SocketAddr::from(([127, 0, 0, 1], port));
+    for (clients, expected) in [
+        (";2181;2281", everywhere(2281)),
+        (";;2281", everywhere(2281)),
+        (";127.0.0.1:2181;127.0.0.1:2281", local(2281)),
+    ] {
+        let lines = format!("ssl.keyStore.location=k\nssl.clientAuth=none\nserver.1=a:1:2{clients}\nserver.2=b:1:2");
+        let config = ConfigDir::with(&lines, Some("1")).resolve(&[]);
+        assert_eq!(config.zookeeper.encrypted.unwrap().address, expected, "{clients}");
+    }
+}
+
+#[test]
 fn reads_certificates_from_java_key_stores() {
     let stores = "secureClientPort=2281\nssl.keyStore.location=k.jks\nssl.keyStore.password=secret\n\
                   ssl.trustStore.location=t.p12\nssl.trustStore.passwordPath=t.txt";

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use quorate_net::address::join;
-use quorate_peers::server_lines::ServerLine;
+use quorate_peers::server_lines::{ClientAddress, ServerLine};
 use quorate_peers::{ConfiguredMember, ZooKeeperId};
 use quorate_types::ServerId;
 use quorate_types::limits::{HIGHEST_SESSION_TIMEOUT_MS, SESSION_TIMEOUT_MS_MIN};
@@ -97,8 +97,10 @@ impl Translation {
                 Some(own.ok_or_else(|| format!("myid is {id}, but the line server.{id} is missing"))?)
             }
         };
-        let plain = self.plain_address(own_server)?;
-        let secure = self.address("secureClientPort", "secureClientPortAddress")?;
+        let listed = own_server.and_then(|own_server| own_server.client_address.as_ref());
+        let plain = self.client_address("clientPort", "clientPortAddress", listed)?;
+        let listed = own_server.and_then(|own_server| own_server.tls_client_address.as_ref());
+        let secure = self.client_address("secureClientPort", "secureClientPortAddress", listed)?;
         let (_, client_port) = *plain.as_ref().or(secure.as_ref()).ok_or("clientPort is missing")?;
         let grpc_port = if client_port == 0 { 0 } else { client_port.checked_add(GRPC_PORT_OFFSET).unwrap_or(0) };
         let [plain, secure] = [plain, secure].map(|address| address.map(|(host, port)| join(&host, port)));
@@ -312,22 +314,19 @@ impl Translation {
         Some(nearest)
     }
 
-    /// Returns host and port to listen on, if the key `port_key` is set.
-    fn address(&mut self, port_key: &str, host_key: &str) -> Result<Option<(String, u16)>, String> {
-        let Some(port) = self.number(port_key)? else { return Ok(None) };
-        Ok(Some((self.host(host_key).unwrap_or_else(all_addresses), port)))
-    }
-
-    /// Returns the address for clients without TLS, from `clientPort` or from the server's own line.
-    fn plain_address(&mut self, own_server: Option<&ServerLine>) -> Result<Option<(String, u16)>, String> {
-        if let Some(address) = self.address("clientPort", "clientPortAddress")? {
-            return Ok(Some(address));
-        }
-        let Some(client) = own_server.and_then(|own_server| own_server.client_address.as_ref()) else {
-            return Ok(None);
+    /// Returns host and port to listen on for clients: from these keys, or else as `listed` in the server's own line.
+    fn client_address(
+        &mut self,
+        port_key: &str,
+        host_key: &str,
+        listed: Option<&ClientAddress>,
+    ) -> Result<Option<(String, u16)>, String> {
+        let (listed_host, port) = match (self.number(port_key)?, listed) {
+            (Some(port), _) => (None, port),
+            (None, Some(listed)) => (listed.address.clone(), listed.port),
+            (None, None) => return Ok(None),
         };
-        let host = self.host("clientPortAddress").or_else(|| client.address.clone());
-        Ok(Some((host.unwrap_or_else(all_addresses), client.port)))
+        Ok(Some((self.host(host_key).or(listed_host).unwrap_or_else(all_addresses), port)))
     }
 
     /// Returns the address of the HTTP API: that of the AdminServer, but usually on loopback (see [`HttpAccess`]).

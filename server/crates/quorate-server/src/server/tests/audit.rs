@@ -97,7 +97,7 @@ async fn changes_of_tenants_and_revocations_always_have_lines() {
     let subject = Some("local/me".to_owned());
     for change in [
         TenantChange::Create { name: shop.clone(), limits: TenantLimits::default().into(), adopt: false },
-        TenantChange::Revoke { tenant: None, subject },
+        TenantChange::Revoke { tenant: None, subject, issued_s: None },
     ] {
         let request = Request::new(Update::Tenant(change), user("alice"));
         server.handles().inbox.call(request).await.response.unwrap();

@@ -15,10 +15,14 @@ const SCOPE_SCHEME: &str = "scope";
 /// Minimum length of an identity: the length prefixes of its texts.
 const IDENTITY_BYTES_MIN: usize = 4 + 4;
 
-pub(super) fn put_caller(out: &mut Vec<u8>, Caller { identities, scopes, tenant }: &Caller, concerns_quotas: bool) {
+pub(super) fn put_caller(
+    out: &mut Vec<u8>,
+    Caller { identities, scopes, tenant }: &Caller,
+    depends_on_admin_scope: bool,
+) {
     let scope = match tenant {
         Some(_) => scopes.intersection(Scopes::TENANT_ADMIN),
-        None if concerns_quotas && !scopes.contains(Scopes::CLUSTER_ADMIN) => Scopes::ZNODE_WRITE,
+        None if depends_on_admin_scope && !scopes.contains(Scopes::CLUSTER_ADMIN) => Scopes::ZNODE_WRITE,
         None => Scopes::NONE,
     };
     let count = identities.len() + usize::from(tenant.is_some()) + usize::from(!scope.is_empty());

@@ -11,6 +11,7 @@ const CREATE_TENANT: u8 = 1;
 const UPDATE_TENANT: u8 = 2;
 const DELETE_TENANT: u8 = 3;
 const REVOKE: u8 = 4;
+const REVOKE_DATED: u8 = 5;
 
 /// Encodes `suspended: None`.
 const KEEP_STATE: u8 = 2;
@@ -37,11 +38,14 @@ pub(super) fn put_tenant_change(out: &mut Vec<u8>, change: &TenantChange) {
             out.put_u8(DELETE_TENANT);
             codec::put_text(out, name.as_str());
         }
-        TenantChange::Revoke { tenant, subject } => {
-            out.put_u8(REVOKE);
+        TenantChange::Revoke { tenant, subject, issued_s } => {
+            out.put_u8(if issued_s.is_some() { REVOKE_DATED } else { REVOKE });
             // An empty text encodes `None`: a tenant's name and a subject are never empty.
             codec::put_text(out, tenant.as_ref().map_or("", |tenant| tenant.as_str()));
             codec::put_text(out, subject.as_deref().unwrap_or_default());
+            if let Some(issued_s) = issued_s {
+                out.put_u64_le(*issued_s);
+            }
         }
     }
 }
@@ -67,9 +71,10 @@ pub(super) fn read_tenant_change(reader: &mut Reader) -> Result<TenantChange, De
             if_mzxid: reader.option_u64()?.map(Zxid),
         },
         DELETE_TENANT => TenantChange::Delete { name: tenant_name(&name)? },
-        REVOKE => TenantChange::Revoke {
+        REVOKE | REVOKE_DATED => TenantChange::Revoke {
             tenant: if name.is_empty() { None } else { Some(tenant_name(&name)?) },
             subject: Some(reader.text()?).filter(|subject| !subject.is_empty()),
+            issued_s: if kind == REVOKE_DATED { Some(reader.u64()?) } else { None },
         },
         _ => return Err(DecodeError::Invalid("change of a tenant")),
     })

@@ -102,8 +102,8 @@ fn any_tenant_change() -> impl Strategy<Value = TenantChange> {
             }
         ),
         any_tenant().prop_map(|name| TenantChange::Delete { name }),
-        (prop::option::of(any_tenant()), prop::option::of(".{1,8}"))
-            .prop_map(|(tenant, subject)| TenantChange::Revoke { tenant, subject }),
+        (prop::option::of(any_tenant()), prop::option::of(".{1,8}"), any::<Option<u64>>())
+            .prop_map(|(tenant, subject, issued_s)| TenantChange::Revoke { tenant, subject, issued_s }),
     ]
 }
 

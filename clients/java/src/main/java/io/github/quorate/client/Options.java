@@ -88,8 +88,8 @@ public final class Options {
   }
 
   /**
-   * Sets the ACL of a new znode. Default: the parent's ACL in a protected subtree, and elsewhere
-   * {@link Acl#open()}.
+   * Sets the ACL of a new znode. Default: the parent's ACL if the parent is private or in a
+   * protected subtree, and otherwise {@link Acl#open()}.
    */
   public static AclOption withAcl(Acl acl) {
     return RequestFields.of("acl", Messages.acl(acl));
