@@ -171,9 +171,12 @@ type RestoreHead struct {
 	// Restore into this tenant, which must be suspended, and leave everything else as it is; empty for the whole state.
 	Tenant string `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	// With `tenant`: the znode in the backup that becomes the tenant's root; empty for the tenant's own root.
-	From          string `protobuf:"bytes,3,opt,name=from,proto3" json:"from,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	From string `protobuf:"bytes,3,opt,name=from,proto3" json:"from,omitempty"`
+	// Accept a backup that gives more access to existing znodes than their ACLs do now, or that ends the protection of a
+	// subtree. Default: false.
+	AllowWiderAccess bool `protobuf:"varint,4,opt,name=allow_wider_access,json=allowWiderAccess,proto3" json:"allow_wider_access,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *RestoreHead) Reset() {
@@ -227,6 +230,13 @@ func (x *RestoreHead) GetFrom() string {
 	return ""
 }
 
+func (x *RestoreHead) GetAllowWiderAccess() bool {
+	if x != nil {
+		return x.AllowWiderAccess
+	}
+	return false
+}
+
 // See ClusterService.Restore.
 type RestoreResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -235,7 +245,10 @@ type RestoreResponse struct {
 	// The txn that replaced the state.
 	Zxid uint64 `protobuf:"varint,2,opt,name=zxid,proto3" json:"zxid,omitempty"`
 	// The zxid of the state in the backup.
-	BackupZxid    uint64 `protobuf:"varint,3,opt,name=backup_zxid,json=backupZxid,proto3" json:"backup_zxid,omitempty"`
+	BackupZxid uint64 `protobuf:"varint,3,opt,name=backup_zxid,json=backupZxid,proto3" json:"backup_zxid,omitempty"`
+	// With `allow_wider_access`: a sentence for each subtree whose access has widened. After 1,000, the last one counts
+	// the others.
+	Warnings      []string `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -289,6 +302,13 @@ func (x *RestoreResponse) GetBackupZxid() uint64 {
 		return x.BackupZxid
 	}
 	return 0
+}
+
+func (x *RestoreResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 // See ClusterService.Snapshot.
@@ -879,7 +899,9 @@ func (*ListProvidersRequest) Descriptor() ([]byte, []int) {
 type ListProvidersResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The issuers in the auth file that have a `console_client_id`, ordered by name.
-	Providers     []*Provider `protobuf:"bytes,1,rep,name=providers,proto3" json:"providers,omitempty"`
+	Providers []*Provider `protobuf:"bytes,1,rep,name=providers,proto3" json:"providers,omitempty"`
+	// The server has an auth file, so it verifies tokens.
+	HasAuthFile   bool `protobuf:"varint,2,opt,name=has_auth_file,json=hasAuthFile,proto3" json:"has_auth_file,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -919,6 +941,13 @@ func (x *ListProvidersResponse) GetProviders() []*Provider {
 		return x.Providers
 	}
 	return nil
+}
+
+func (x *ListProvidersResponse) GetHasAuthFile() bool {
+	if x != nil {
+		return x.HasAuthFile
+	}
+	return false
 }
 
 // An OpenID Connect provider, and the public client that is registered there.
@@ -1194,8 +1223,7 @@ type StatusResponse struct {
 	// Who cannot reach whom, as far as this server and the servers that it reaches report it. Servers of earlier releases
 	// report nothing.
 	CutLinks []*CutLink `protobuf:"bytes,18,rep,name=cut_links,json=cutLinks,proto3" json:"cut_links,omitempty"`
-	// The issuers that have got a `tenant_claim` since this server's start, and have no `tenant_required`. Until its next
-	// start, the server accepts their tokens without a tenant, whose callers are outside of all tenants.
+	// Unused.
 	NewTenantClaims []string `protobuf:"bytes,19,rep,name=new_tenant_claims,json=newTenantClaims,proto3" json:"new_tenant_claims,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -2585,16 +2613,18 @@ const file_quorate_v1_cluster_proto_rawDesc = "" +
 	"\x0eRestoreRequest\x12-\n" +
 	"\x04head\x18\x01 \x01(\v2\x17.quorate.v1.RestoreHeadH\x00R\x04head\x12\x16\n" +
 	"\x05piece\x18\x02 \x01(\fH\x00R\x05pieceB\x06\n" +
-	"\x04part\"^\n" +
+	"\x04part\"\x8c\x01\n" +
 	"\vRestoreHead\x12#\n" +
 	"\rforce_cluster\x18\x01 \x01(\bR\fforceCluster\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x12\n" +
-	"\x04from\x18\x03 \x01(\tR\x04from\"w\n" +
+	"\x04from\x18\x03 \x01(\tR\x04from\x12,\n" +
+	"\x12allow_wider_access\x18\x04 \x01(\bR\x10allowWiderAccess\"\x93\x01\n" +
 	"\x0fRestoreResponse\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.quorate.v1.ReplyHeaderR\x06header\x12\x12\n" +
 	"\x04zxid\x18\x02 \x01(\x04R\x04zxid\x12\x1f\n" +
 	"\vbackup_zxid\x18\x03 \x01(\x04R\n" +
-	"backupZxid\"l\n" +
+	"backupZxid\x12\x1a\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"l\n" +
 	"\x0fSnapshotRequest\x124\n" +
 	"\aoptions\x18\x01 \x01(\v2\x1a.quorate.v1.RequestOptionsR\aoptions\x12#\n" +
 	"\rwith_timeline\x18\x02 \x01(\bR\fwithTimeline\"\x8f\x01\n" +
@@ -2627,9 +2657,10 @@ const file_quorate_v1_cluster_proto_rawDesc = "" +
 	"\x11_token_expires_ms\"#\n" +
 	"\vIssuerNames\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\"\x16\n" +
-	"\x14ListProvidersRequest\"K\n" +
+	"\x14ListProvidersRequest\"o\n" +
 	"\x15ListProvidersResponse\x122\n" +
-	"\tproviders\x18\x01 \x03(\v2\x14.quorate.v1.ProviderR\tproviders\"\x87\x03\n" +
+	"\tproviders\x18\x01 \x03(\v2\x14.quorate.v1.ProviderR\tproviders\x12\"\n" +
+	"\rhas_auth_file\x18\x02 \x01(\bR\vhasAuthFile\"\x87\x03\n" +
 	"\bProvider\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06issuer\x18\x02 \x01(\tR\x06issuer\x12\x1b\n" +

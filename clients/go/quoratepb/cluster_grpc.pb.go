@@ -69,10 +69,10 @@ type ClusterServiceClient interface {
 	// message can take long: the server first writes the snapshot to its own disk, unless it has one of this state.
 	//
 	// Every part of the file has a checksum, and the footer has a digest of the state. The file has all data, regardless
-	// of ACLs, and also the secrets of sessions: protect it like the servers' own data. Errors: NO_AUTH unless the root's
-	// ACL grants the caller every permission, as it does by default; THROTTLED while the server streams 4 other
-	// snapshots; DISK_FULL if the server has no space for a snapshot; RESTORE_IN_PROGRESS while a backup is restored.
-	// A caller with the scope `cluster:backup` needs no permission.
+	// of ACLs, and also the secrets of sessions: protect it like the servers' own data. Errors: NO_AUTH unless the
+	// caller has the scope `cluster:backup`, or is an operator with every permission on the root; THROTTLED while the
+	// server streams 4 other snapshots; DISK_FULL if the server has no space for a snapshot; RESTORE_IN_PROGRESS while a
+	// backup is restored. On a server without an auth file, an operator is the super user, or a caller whom no ACL restricts.
 	Snapshot(ctx context.Context, in *SnapshotRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[SnapshotResponse], error)
 	// Reports that a backup is verified and stored. The server shows the time in `quorate_backup_timestamp_seconds`.
 	ReportBackup(ctx context.Context, in *ReportBackupRequest, opts ...grpc.CallOption) (*ReportBackupResponse, error)
@@ -88,8 +88,8 @@ type ClusterServiceClient interface {
 	// During a restore no server takes snapshots, and the log keeps the whole backup. The restore is aborted with
 	// UNAVAILABLE when a new epoch begins (with another leader, for example), and with DEADLINE_EXCEEDED when the client
 	// sends nothing for 30 s. Other errors: RESTORE_IN_PROGRESS if another backup is being restored; BAD_ARGUMENTS if the
-	// file is damaged, or belongs to another ensemble and `force_cluster` is not set; NO_AUTH unless the root's ACL
-	// grants the caller every permission, as it does by default.
+	// file is damaged, belongs to another ensemble without `force_cluster`, or widens access without
+	// `allow_wider_access`; NO_AUTH unless the caller is an operator with every permission on the root.
 	//
 	// With a `tenant` in the head, only the znodes of that tenant are replaced, in several txns, and only its sessions
 	// end. If the call fails with `maybe_applied`, the tenant may have a part of its znodes: repeat the call.
@@ -252,10 +252,10 @@ type ClusterServiceServer interface {
 	// message can take long: the server first writes the snapshot to its own disk, unless it has one of this state.
 	//
 	// Every part of the file has a checksum, and the footer has a digest of the state. The file has all data, regardless
-	// of ACLs, and also the secrets of sessions: protect it like the servers' own data. Errors: NO_AUTH unless the root's
-	// ACL grants the caller every permission, as it does by default; THROTTLED while the server streams 4 other
-	// snapshots; DISK_FULL if the server has no space for a snapshot; RESTORE_IN_PROGRESS while a backup is restored.
-	// A caller with the scope `cluster:backup` needs no permission.
+	// of ACLs, and also the secrets of sessions: protect it like the servers' own data. Errors: NO_AUTH unless the
+	// caller has the scope `cluster:backup`, or is an operator with every permission on the root; THROTTLED while the
+	// server streams 4 other snapshots; DISK_FULL if the server has no space for a snapshot; RESTORE_IN_PROGRESS while a
+	// backup is restored. On a server without an auth file, an operator is the super user, or a caller whom no ACL restricts.
 	Snapshot(*SnapshotRequest, grpc.ServerStreamingServer[SnapshotResponse]) error
 	// Reports that a backup is verified and stored. The server shows the time in `quorate_backup_timestamp_seconds`.
 	ReportBackup(context.Context, *ReportBackupRequest) (*ReportBackupResponse, error)
@@ -271,8 +271,8 @@ type ClusterServiceServer interface {
 	// During a restore no server takes snapshots, and the log keeps the whole backup. The restore is aborted with
 	// UNAVAILABLE when a new epoch begins (with another leader, for example), and with DEADLINE_EXCEEDED when the client
 	// sends nothing for 30 s. Other errors: RESTORE_IN_PROGRESS if another backup is being restored; BAD_ARGUMENTS if the
-	// file is damaged, or belongs to another ensemble and `force_cluster` is not set; NO_AUTH unless the root's ACL
-	// grants the caller every permission, as it does by default.
+	// file is damaged, belongs to another ensemble without `force_cluster`, or widens access without
+	// `allow_wider_access`; NO_AUTH unless the caller is an operator with every permission on the root.
 	//
 	// With a `tenant` in the head, only the znodes of that tenant are replaced, in several txns, and only its sessions
 	// end. If the call fails with `maybe_applied`, the tenant may have a part of its znodes: repeat the call.

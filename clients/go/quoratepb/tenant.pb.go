@@ -1065,6 +1065,281 @@ func (x *RevokeTokensResponse) GetHeader() *ReplyHeader {
 	return nil
 }
 
+// See TenantService.RevokeLeakedToken.
+type RevokeLeakedTokenRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The token, as its caller sends it.
+	Token         string `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RevokeLeakedTokenRequest) Reset() {
+	*x = RevokeLeakedTokenRequest{}
+	mi := &file_quorate_v1_tenant_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RevokeLeakedTokenRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RevokeLeakedTokenRequest) ProtoMessage() {}
+
+func (x *RevokeLeakedTokenRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_tenant_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RevokeLeakedTokenRequest.ProtoReflect.Descriptor instead.
+func (*RevokeLeakedTokenRequest) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_tenant_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *RevokeLeakedTokenRequest) GetToken() string {
+	if x != nil {
+		return x.Token
+	}
+	return ""
+}
+
+// See TenantService.RevokeLeakedToken.
+type RevokeLeakedTokenResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The server that replied.
+	Header *ReplyHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// The subject whose tokens were revoked, as `ISSUER/SUBJECT`.
+	Subject       string `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RevokeLeakedTokenResponse) Reset() {
+	*x = RevokeLeakedTokenResponse{}
+	mi := &file_quorate_v1_tenant_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RevokeLeakedTokenResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RevokeLeakedTokenResponse) ProtoMessage() {}
+
+func (x *RevokeLeakedTokenResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_tenant_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RevokeLeakedTokenResponse.ProtoReflect.Descriptor instead.
+func (*RevokeLeakedTokenResponse) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_tenant_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *RevokeLeakedTokenResponse) GetHeader() *ReplyHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *RevokeLeakedTokenResponse) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+// See TenantService.ListRevocations.
+type ListRevocationsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// `next` of the previous page; empty for the first page.
+	After         string `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListRevocationsRequest) Reset() {
+	*x = ListRevocationsRequest{}
+	mi := &file_quorate_v1_tenant_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListRevocationsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListRevocationsRequest) ProtoMessage() {}
+
+func (x *ListRevocationsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_tenant_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListRevocationsRequest.ProtoReflect.Descriptor instead.
+func (*ListRevocationsRequest) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_tenant_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *ListRevocationsRequest) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
+// See TenantService.ListRevocations.
+type ListRevocationsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The server that replied.
+	Header *ReplyHeader `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// At most 1,000, sorted by tenant and subject.
+	Revocations []*Revocation `protobuf:"bytes,2,rep,name=revocations,proto3" json:"revocations,omitempty"`
+	// Where the next page begins; empty on the last page.
+	Next          string `protobuf:"bytes,3,opt,name=next,proto3" json:"next,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListRevocationsResponse) Reset() {
+	*x = ListRevocationsResponse{}
+	mi := &file_quorate_v1_tenant_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListRevocationsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListRevocationsResponse) ProtoMessage() {}
+
+func (x *ListRevocationsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_tenant_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListRevocationsResponse.ProtoReflect.Descriptor instead.
+func (*ListRevocationsResponse) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_tenant_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *ListRevocationsResponse) GetHeader() *ReplyHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *ListRevocationsResponse) GetRevocations() []*Revocation {
+	if x != nil {
+		return x.Revocations
+	}
+	return nil
+}
+
+func (x *ListRevocationsResponse) GetNext() string {
+	if x != nil {
+		return x.Next
+	}
+	return ""
+}
+
+// Refused tokens: those that match all fields that are set.
+type Revocation struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The tenant of the tokens; empty for any.
+	Tenant string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	// The subject of the tokens, as `ISSUER/SUBJECT`; empty for any.
+	Subject string `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`
+	// The tokens were issued until this time, in milliseconds since the Unix epoch.
+	IssuedUntilMs int64 `protobuf:"varint,3,opt,name=issued_until_ms,json=issuedUntilMs,proto3" json:"issued_until_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Revocation) Reset() {
+	*x = Revocation{}
+	mi := &file_quorate_v1_tenant_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Revocation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Revocation) ProtoMessage() {}
+
+func (x *Revocation) ProtoReflect() protoreflect.Message {
+	mi := &file_quorate_v1_tenant_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Revocation.ProtoReflect.Descriptor instead.
+func (*Revocation) Descriptor() ([]byte, []int) {
+	return file_quorate_v1_tenant_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *Revocation) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *Revocation) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *Revocation) GetIssuedUntilMs() int64 {
+	if x != nil {
+		return x.IssuedUntilMs
+	}
+	return 0
+}
+
 var File_quorate_v1_tenant_proto protoreflect.FileDescriptor
 
 const file_quorate_v1_tenant_proto_rawDesc = "" +
@@ -1143,20 +1418,38 @@ const file_quorate_v1_tenant_proto_rawDesc = "" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\"G\n" +
 	"\x14RevokeTokensResponse\x12/\n" +
-	"\x06header\x18\x01 \x01(\v2\x17.quorate.v1.ReplyHeaderR\x06header*\x95\x01\n" +
+	"\x06header\x18\x01 \x01(\v2\x17.quorate.v1.ReplyHeaderR\x06header\"0\n" +
+	"\x18RevokeLeakedTokenRequest\x12\x14\n" +
+	"\x05token\x18\x01 \x01(\tR\x05token\"f\n" +
+	"\x19RevokeLeakedTokenResponse\x12/\n" +
+	"\x06header\x18\x01 \x01(\v2\x17.quorate.v1.ReplyHeaderR\x06header\x12\x18\n" +
+	"\asubject\x18\x02 \x01(\tR\asubject\".\n" +
+	"\x16ListRevocationsRequest\x12\x14\n" +
+	"\x05after\x18\x01 \x01(\tR\x05after\"\x98\x01\n" +
+	"\x17ListRevocationsResponse\x12/\n" +
+	"\x06header\x18\x01 \x01(\v2\x17.quorate.v1.ReplyHeaderR\x06header\x128\n" +
+	"\vrevocations\x18\x02 \x03(\v2\x16.quorate.v1.RevocationR\vrevocations\x12\x12\n" +
+	"\x04next\x18\x03 \x01(\tR\x04next\"f\n" +
+	"\n" +
+	"Revocation\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
+	"\asubject\x18\x02 \x01(\tR\asubject\x12&\n" +
+	"\x0fissued_until_ms\x18\x03 \x01(\x03R\rissuedUntilMs*\x95\x01\n" +
 	"\vTenantState\x12\x1c\n" +
 	"\x18TENANT_STATE_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13TENANT_STATE_ACTIVE\x10\x01\x12\x1a\n" +
 	"\x16TENANT_STATE_SUSPENDED\x10\x02\x12\x19\n" +
 	"\x15TENANT_STATE_DELETING\x10\x03\x12\x18\n" +
-	"\x14TENANT_STATE_DELETED\x10\x042\xf5\x03\n" +
+	"\x14TENANT_STATE_DELETED\x10\x042\xb3\x05\n" +
 	"\rTenantService\x12Q\n" +
 	"\fCreateTenant\x12\x1f.quorate.v1.CreateTenantRequest\x1a .quorate.v1.CreateTenantResponse\x12H\n" +
 	"\tGetTenant\x12\x1c.quorate.v1.GetTenantRequest\x1a\x1d.quorate.v1.GetTenantResponse\x12N\n" +
 	"\vListTenants\x12\x1e.quorate.v1.ListTenantsRequest\x1a\x1f.quorate.v1.ListTenantsResponse\x12Q\n" +
 	"\fUpdateTenant\x12\x1f.quorate.v1.UpdateTenantRequest\x1a .quorate.v1.UpdateTenantResponse\x12Q\n" +
 	"\fDeleteTenant\x12\x1f.quorate.v1.DeleteTenantRequest\x1a .quorate.v1.DeleteTenantResponse\x12Q\n" +
-	"\fRevokeTokens\x12\x1f.quorate.v1.RevokeTokensRequest\x1a .quorate.v1.RevokeTokensResponseB1Z/github.com/quorate/quorate/clients/go/quoratepbb\x06proto3"
+	"\fRevokeTokens\x12\x1f.quorate.v1.RevokeTokensRequest\x1a .quorate.v1.RevokeTokensResponse\x12`\n" +
+	"\x11RevokeLeakedToken\x12$.quorate.v1.RevokeLeakedTokenRequest\x1a%.quorate.v1.RevokeLeakedTokenResponse\x12Z\n" +
+	"\x0fListRevocations\x12\".quorate.v1.ListRevocationsRequest\x1a#.quorate.v1.ListRevocationsResponseB1Z/github.com/quorate/quorate/clients/go/quoratepbb\x06proto3"
 
 var (
 	file_quorate_v1_tenant_proto_rawDescOnce sync.Once
@@ -1171,26 +1464,31 @@ func file_quorate_v1_tenant_proto_rawDescGZIP() []byte {
 }
 
 var file_quorate_v1_tenant_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_quorate_v1_tenant_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_quorate_v1_tenant_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_quorate_v1_tenant_proto_goTypes = []any{
-	(TenantState)(0),             // 0: quorate.v1.TenantState
-	(*Tenant)(nil),               // 1: quorate.v1.Tenant
-	(*TenantLimits)(nil),         // 2: quorate.v1.TenantLimits
-	(*TenantUsage)(nil),          // 3: quorate.v1.TenantUsage
-	(*TenantOverhead)(nil),       // 4: quorate.v1.TenantOverhead
-	(*CreateTenantRequest)(nil),  // 5: quorate.v1.CreateTenantRequest
-	(*CreateTenantResponse)(nil), // 6: quorate.v1.CreateTenantResponse
-	(*GetTenantRequest)(nil),     // 7: quorate.v1.GetTenantRequest
-	(*GetTenantResponse)(nil),    // 8: quorate.v1.GetTenantResponse
-	(*ListTenantsRequest)(nil),   // 9: quorate.v1.ListTenantsRequest
-	(*ListTenantsResponse)(nil),  // 10: quorate.v1.ListTenantsResponse
-	(*UpdateTenantRequest)(nil),  // 11: quorate.v1.UpdateTenantRequest
-	(*UpdateTenantResponse)(nil), // 12: quorate.v1.UpdateTenantResponse
-	(*DeleteTenantRequest)(nil),  // 13: quorate.v1.DeleteTenantRequest
-	(*DeleteTenantResponse)(nil), // 14: quorate.v1.DeleteTenantResponse
-	(*RevokeTokensRequest)(nil),  // 15: quorate.v1.RevokeTokensRequest
-	(*RevokeTokensResponse)(nil), // 16: quorate.v1.RevokeTokensResponse
-	(*ReplyHeader)(nil),          // 17: quorate.v1.ReplyHeader
+	(TenantState)(0),                  // 0: quorate.v1.TenantState
+	(*Tenant)(nil),                    // 1: quorate.v1.Tenant
+	(*TenantLimits)(nil),              // 2: quorate.v1.TenantLimits
+	(*TenantUsage)(nil),               // 3: quorate.v1.TenantUsage
+	(*TenantOverhead)(nil),            // 4: quorate.v1.TenantOverhead
+	(*CreateTenantRequest)(nil),       // 5: quorate.v1.CreateTenantRequest
+	(*CreateTenantResponse)(nil),      // 6: quorate.v1.CreateTenantResponse
+	(*GetTenantRequest)(nil),          // 7: quorate.v1.GetTenantRequest
+	(*GetTenantResponse)(nil),         // 8: quorate.v1.GetTenantResponse
+	(*ListTenantsRequest)(nil),        // 9: quorate.v1.ListTenantsRequest
+	(*ListTenantsResponse)(nil),       // 10: quorate.v1.ListTenantsResponse
+	(*UpdateTenantRequest)(nil),       // 11: quorate.v1.UpdateTenantRequest
+	(*UpdateTenantResponse)(nil),      // 12: quorate.v1.UpdateTenantResponse
+	(*DeleteTenantRequest)(nil),       // 13: quorate.v1.DeleteTenantRequest
+	(*DeleteTenantResponse)(nil),      // 14: quorate.v1.DeleteTenantResponse
+	(*RevokeTokensRequest)(nil),       // 15: quorate.v1.RevokeTokensRequest
+	(*RevokeTokensResponse)(nil),      // 16: quorate.v1.RevokeTokensResponse
+	(*RevokeLeakedTokenRequest)(nil),  // 17: quorate.v1.RevokeLeakedTokenRequest
+	(*RevokeLeakedTokenResponse)(nil), // 18: quorate.v1.RevokeLeakedTokenResponse
+	(*ListRevocationsRequest)(nil),    // 19: quorate.v1.ListRevocationsRequest
+	(*ListRevocationsResponse)(nil),   // 20: quorate.v1.ListRevocationsResponse
+	(*Revocation)(nil),                // 21: quorate.v1.Revocation
+	(*ReplyHeader)(nil),               // 22: quorate.v1.ReplyHeader
 }
 var file_quorate_v1_tenant_proto_depIdxs = []int32{
 	0,  // 0: quorate.v1.Tenant.state:type_name -> quorate.v1.TenantState
@@ -1198,34 +1496,41 @@ var file_quorate_v1_tenant_proto_depIdxs = []int32{
 	3,  // 2: quorate.v1.Tenant.usage:type_name -> quorate.v1.TenantUsage
 	4,  // 3: quorate.v1.Tenant.overhead:type_name -> quorate.v1.TenantOverhead
 	2,  // 4: quorate.v1.CreateTenantRequest.limits:type_name -> quorate.v1.TenantLimits
-	17, // 5: quorate.v1.CreateTenantResponse.header:type_name -> quorate.v1.ReplyHeader
+	22, // 5: quorate.v1.CreateTenantResponse.header:type_name -> quorate.v1.ReplyHeader
 	1,  // 6: quorate.v1.CreateTenantResponse.tenant:type_name -> quorate.v1.Tenant
-	17, // 7: quorate.v1.GetTenantResponse.header:type_name -> quorate.v1.ReplyHeader
+	22, // 7: quorate.v1.GetTenantResponse.header:type_name -> quorate.v1.ReplyHeader
 	1,  // 8: quorate.v1.GetTenantResponse.tenant:type_name -> quorate.v1.Tenant
-	17, // 9: quorate.v1.ListTenantsResponse.header:type_name -> quorate.v1.ReplyHeader
+	22, // 9: quorate.v1.ListTenantsResponse.header:type_name -> quorate.v1.ReplyHeader
 	1,  // 10: quorate.v1.ListTenantsResponse.tenants:type_name -> quorate.v1.Tenant
 	2,  // 11: quorate.v1.UpdateTenantRequest.limits:type_name -> quorate.v1.TenantLimits
-	17, // 12: quorate.v1.UpdateTenantResponse.header:type_name -> quorate.v1.ReplyHeader
+	22, // 12: quorate.v1.UpdateTenantResponse.header:type_name -> quorate.v1.ReplyHeader
 	1,  // 13: quorate.v1.UpdateTenantResponse.tenant:type_name -> quorate.v1.Tenant
-	17, // 14: quorate.v1.DeleteTenantResponse.header:type_name -> quorate.v1.ReplyHeader
-	17, // 15: quorate.v1.RevokeTokensResponse.header:type_name -> quorate.v1.ReplyHeader
-	5,  // 16: quorate.v1.TenantService.CreateTenant:input_type -> quorate.v1.CreateTenantRequest
-	7,  // 17: quorate.v1.TenantService.GetTenant:input_type -> quorate.v1.GetTenantRequest
-	9,  // 18: quorate.v1.TenantService.ListTenants:input_type -> quorate.v1.ListTenantsRequest
-	11, // 19: quorate.v1.TenantService.UpdateTenant:input_type -> quorate.v1.UpdateTenantRequest
-	13, // 20: quorate.v1.TenantService.DeleteTenant:input_type -> quorate.v1.DeleteTenantRequest
-	15, // 21: quorate.v1.TenantService.RevokeTokens:input_type -> quorate.v1.RevokeTokensRequest
-	6,  // 22: quorate.v1.TenantService.CreateTenant:output_type -> quorate.v1.CreateTenantResponse
-	8,  // 23: quorate.v1.TenantService.GetTenant:output_type -> quorate.v1.GetTenantResponse
-	10, // 24: quorate.v1.TenantService.ListTenants:output_type -> quorate.v1.ListTenantsResponse
-	12, // 25: quorate.v1.TenantService.UpdateTenant:output_type -> quorate.v1.UpdateTenantResponse
-	14, // 26: quorate.v1.TenantService.DeleteTenant:output_type -> quorate.v1.DeleteTenantResponse
-	16, // 27: quorate.v1.TenantService.RevokeTokens:output_type -> quorate.v1.RevokeTokensResponse
-	22, // [22:28] is the sub-list for method output_type
-	16, // [16:22] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	22, // 14: quorate.v1.DeleteTenantResponse.header:type_name -> quorate.v1.ReplyHeader
+	22, // 15: quorate.v1.RevokeTokensResponse.header:type_name -> quorate.v1.ReplyHeader
+	22, // 16: quorate.v1.RevokeLeakedTokenResponse.header:type_name -> quorate.v1.ReplyHeader
+	22, // 17: quorate.v1.ListRevocationsResponse.header:type_name -> quorate.v1.ReplyHeader
+	21, // 18: quorate.v1.ListRevocationsResponse.revocations:type_name -> quorate.v1.Revocation
+	5,  // 19: quorate.v1.TenantService.CreateTenant:input_type -> quorate.v1.CreateTenantRequest
+	7,  // 20: quorate.v1.TenantService.GetTenant:input_type -> quorate.v1.GetTenantRequest
+	9,  // 21: quorate.v1.TenantService.ListTenants:input_type -> quorate.v1.ListTenantsRequest
+	11, // 22: quorate.v1.TenantService.UpdateTenant:input_type -> quorate.v1.UpdateTenantRequest
+	13, // 23: quorate.v1.TenantService.DeleteTenant:input_type -> quorate.v1.DeleteTenantRequest
+	15, // 24: quorate.v1.TenantService.RevokeTokens:input_type -> quorate.v1.RevokeTokensRequest
+	17, // 25: quorate.v1.TenantService.RevokeLeakedToken:input_type -> quorate.v1.RevokeLeakedTokenRequest
+	19, // 26: quorate.v1.TenantService.ListRevocations:input_type -> quorate.v1.ListRevocationsRequest
+	6,  // 27: quorate.v1.TenantService.CreateTenant:output_type -> quorate.v1.CreateTenantResponse
+	8,  // 28: quorate.v1.TenantService.GetTenant:output_type -> quorate.v1.GetTenantResponse
+	10, // 29: quorate.v1.TenantService.ListTenants:output_type -> quorate.v1.ListTenantsResponse
+	12, // 30: quorate.v1.TenantService.UpdateTenant:output_type -> quorate.v1.UpdateTenantResponse
+	14, // 31: quorate.v1.TenantService.DeleteTenant:output_type -> quorate.v1.DeleteTenantResponse
+	16, // 32: quorate.v1.TenantService.RevokeTokens:output_type -> quorate.v1.RevokeTokensResponse
+	18, // 33: quorate.v1.TenantService.RevokeLeakedToken:output_type -> quorate.v1.RevokeLeakedTokenResponse
+	20, // 34: quorate.v1.TenantService.ListRevocations:output_type -> quorate.v1.ListRevocationsResponse
+	27, // [27:35] is the sub-list for method output_type
+	19, // [19:27] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_quorate_v1_tenant_proto_init() }
@@ -1243,7 +1548,7 @@ func file_quorate_v1_tenant_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_quorate_v1_tenant_proto_rawDesc), len(file_quorate_v1_tenant_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   16,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -21,12 +21,14 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	TenantService_CreateTenant_FullMethodName = "/quorate.v1.TenantService/CreateTenant"
-	TenantService_GetTenant_FullMethodName    = "/quorate.v1.TenantService/GetTenant"
-	TenantService_ListTenants_FullMethodName  = "/quorate.v1.TenantService/ListTenants"
-	TenantService_UpdateTenant_FullMethodName = "/quorate.v1.TenantService/UpdateTenant"
-	TenantService_DeleteTenant_FullMethodName = "/quorate.v1.TenantService/DeleteTenant"
-	TenantService_RevokeTokens_FullMethodName = "/quorate.v1.TenantService/RevokeTokens"
+	TenantService_CreateTenant_FullMethodName      = "/quorate.v1.TenantService/CreateTenant"
+	TenantService_GetTenant_FullMethodName         = "/quorate.v1.TenantService/GetTenant"
+	TenantService_ListTenants_FullMethodName       = "/quorate.v1.TenantService/ListTenants"
+	TenantService_UpdateTenant_FullMethodName      = "/quorate.v1.TenantService/UpdateTenant"
+	TenantService_DeleteTenant_FullMethodName      = "/quorate.v1.TenantService/DeleteTenant"
+	TenantService_RevokeTokens_FullMethodName      = "/quorate.v1.TenantService/RevokeTokens"
+	TenantService_RevokeLeakedToken_FullMethodName = "/quorate.v1.TenantService/RevokeLeakedToken"
+	TenantService_ListRevocations_FullMethodName   = "/quorate.v1.TenantService/ListRevocations"
 )
 
 // TenantServiceClient is the client API for TenantService service.
@@ -55,8 +57,14 @@ type TenantServiceClient interface {
 	DeleteTenant(ctx context.Context, in *DeleteTenantRequest, opts ...grpc.CallOption) (*DeleteTenantResponse, error)
 	// Refuses tokens that were issued before the call, and ends the streams that depend on them. A caller of a tenant
 	// revokes tokens of that tenant, and needs `tenant:admin`. Errors: BAD_ARGUMENTS if an operator names neither a
-	// tenant nor a subject.
+	// tenant nor a subject, or if the auth file lacks the issuer of the subject.
 	RevokeTokens(ctx context.Context, in *RevokeTokensRequest, opts ...grpc.CallOption) (*RevokeTokensResponse, error)
+	// As RevokeTokens for the subject of a given token. That token is refused afterwards, even if the clock of its issuer
+	// is ahead. Errors: BAD_ARGUMENTS if the token is invalid or has expired, or is not for the caller's tenant.
+	RevokeLeakedToken(ctx context.Context, in *RevokeLeakedTokenRequest, opts ...grpc.CallOption) (*RevokeLeakedTokenResponse, error)
+	// Lists the revocations in force, in pages. It needs the scope to revoke tokens. A caller of a tenant gets only those
+	// of that tenant.
+	ListRevocations(ctx context.Context, in *ListRevocationsRequest, opts ...grpc.CallOption) (*ListRevocationsResponse, error)
 }
 
 type tenantServiceClient struct {
@@ -127,6 +135,26 @@ func (c *tenantServiceClient) RevokeTokens(ctx context.Context, in *RevokeTokens
 	return out, nil
 }
 
+func (c *tenantServiceClient) RevokeLeakedToken(ctx context.Context, in *RevokeLeakedTokenRequest, opts ...grpc.CallOption) (*RevokeLeakedTokenResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RevokeLeakedTokenResponse)
+	err := c.cc.Invoke(ctx, TenantService_RevokeLeakedToken_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *tenantServiceClient) ListRevocations(ctx context.Context, in *ListRevocationsRequest, opts ...grpc.CallOption) (*ListRevocationsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListRevocationsResponse)
+	err := c.cc.Invoke(ctx, TenantService_ListRevocations_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // TenantServiceServer is the server API for TenantService service.
 // All implementations must embed UnimplementedTenantServiceServer
 // for forward compatibility.
@@ -153,8 +181,14 @@ type TenantServiceServer interface {
 	DeleteTenant(context.Context, *DeleteTenantRequest) (*DeleteTenantResponse, error)
 	// Refuses tokens that were issued before the call, and ends the streams that depend on them. A caller of a tenant
 	// revokes tokens of that tenant, and needs `tenant:admin`. Errors: BAD_ARGUMENTS if an operator names neither a
-	// tenant nor a subject.
+	// tenant nor a subject, or if the auth file lacks the issuer of the subject.
 	RevokeTokens(context.Context, *RevokeTokensRequest) (*RevokeTokensResponse, error)
+	// As RevokeTokens for the subject of a given token. That token is refused afterwards, even if the clock of its issuer
+	// is ahead. Errors: BAD_ARGUMENTS if the token is invalid or has expired, or is not for the caller's tenant.
+	RevokeLeakedToken(context.Context, *RevokeLeakedTokenRequest) (*RevokeLeakedTokenResponse, error)
+	// Lists the revocations in force, in pages. It needs the scope to revoke tokens. A caller of a tenant gets only those
+	// of that tenant.
+	ListRevocations(context.Context, *ListRevocationsRequest) (*ListRevocationsResponse, error)
 	mustEmbedUnimplementedTenantServiceServer()
 }
 
@@ -182,6 +216,12 @@ func (UnimplementedTenantServiceServer) DeleteTenant(context.Context, *DeleteTen
 }
 func (UnimplementedTenantServiceServer) RevokeTokens(context.Context, *RevokeTokensRequest) (*RevokeTokensResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RevokeTokens not implemented")
+}
+func (UnimplementedTenantServiceServer) RevokeLeakedToken(context.Context, *RevokeLeakedTokenRequest) (*RevokeLeakedTokenResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RevokeLeakedToken not implemented")
+}
+func (UnimplementedTenantServiceServer) ListRevocations(context.Context, *ListRevocationsRequest) (*ListRevocationsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListRevocations not implemented")
 }
 func (UnimplementedTenantServiceServer) mustEmbedUnimplementedTenantServiceServer() {}
 func (UnimplementedTenantServiceServer) testEmbeddedByValue()                       {}
@@ -312,6 +352,42 @@ func _TenantService_RevokeTokens_Handler(srv interface{}, ctx context.Context, d
 	return interceptor(ctx, in, info, handler)
 }
 
+func _TenantService_RevokeLeakedToken_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RevokeLeakedTokenRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TenantServiceServer).RevokeLeakedToken(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: TenantService_RevokeLeakedToken_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TenantServiceServer).RevokeLeakedToken(ctx, req.(*RevokeLeakedTokenRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _TenantService_ListRevocations_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListRevocationsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TenantServiceServer).ListRevocations(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: TenantService_ListRevocations_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TenantServiceServer).ListRevocations(ctx, req.(*ListRevocationsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // TenantService_ServiceDesc is the grpc.ServiceDesc for TenantService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -342,6 +418,14 @@ var TenantService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RevokeTokens",
 			Handler:    _TenantService_RevokeTokens_Handler,
+		},
+		{
+			MethodName: "RevokeLeakedToken",
+			Handler:    _TenantService_RevokeLeakedToken_Handler,
+		},
+		{
+			MethodName: "ListRevocations",
+			Handler:    _TenantService_ListRevocations_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

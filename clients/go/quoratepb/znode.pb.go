@@ -205,11 +205,12 @@ type CreateRequest struct {
 	Mode CreateMode `protobuf:"varint,3,opt,name=mode,proto3,enum=quorate.v1.CreateMode" json:"mode,omitempty"`
 	// For the TTL modes: 1 to 2^40 - 1.
 	TtlMs uint64 `protobuf:"varint,4,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
-	// Default: the parent's ACL in a protected subtree, and elsewhere all permissions for all callers.
+	// Default: the parent's ACL if the parent is private or in a protected subtree, and otherwise all permissions for
+	// all callers.
 	Acl *Acl `protobuf:"bytes,5,opt,name=acl,proto3,oneof" json:"acl,omitempty"`
-	// Create missing ancestors, as persistent znodes with null data. In a protected subtree they get the ACL of their
-	// parent, and elsewhere the ACL of this request. A Multi cannot do this: it fails
-	// with BAD_ARGUMENTS if an ancestor is missing.
+	// Create missing ancestors, as persistent znodes with null data. They get the ACL of this request, or its default; in
+	// a protected subtree always that of their parent. A Multi cannot do this: it fails with BAD_ARGUMENTS if an
+	// ancestor is missing.
 	CreateParents bool `protobuf:"varint,6,opt,name=create_parents,json=createParents,proto3" json:"create_parents,omitempty"`
 	// For the mode CONTAINER: the znode is not deleted while it has data. Locks create their directories in this way.
 	KeepValue bool `protobuf:"varint,7,opt,name=keep_value,json=keepValue,proto3" json:"keep_value,omitempty"`

@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use quorate_types::{AclEntry, Caller, Code, Identity, Perms, limits};
 
 use super::write::RESERVED;
-use super::{Model, error, parent_of};
+use super::{Model, ModelZnode, error, parent_of};
 
 /// Schemes of the identities that replace the scheme `auth` in an ACL.
 const AUTHENTICATED: &[&str] = &["digest", "x509", "sasl"];
@@ -24,6 +24,19 @@ impl Model {
     ) -> Result<(), quorate_types::Error> {
         if self.permits(path, caller, wanted) { Ok(()) } else { Err(error(Code::NoAuth)) }
     }
+
+    /// Whether the caller may do everything with every znode of a user, and may read the contenders of locks.
+    #[must_use]
+    pub fn is_unrestricted(&self, caller: &Caller) -> bool {
+        self.znodes.iter().filter(|(path, _)| *path != "/zookeeper/config").all(|(_, znode)| {
+            let (perms, _) = granted(&znode.acl, caller);
+            perms == Perms::ALL || is_contender(znode) && perms.intersects(Perms::READ)
+        })
+    }
+}
+
+fn is_contender(znode: &ModelZnode) -> bool {
+    znode.kind.owner().is_some() && znode.acl.iter().all(|entry| entry.perms.union(Perms::READ) == Perms::READ)
 }
 
 /// Protected subtrees.
@@ -63,9 +76,10 @@ impl Model {
         limited.iter().try_for_each(|path| self.check_permission(path, caller, Perms::ADMIN))
     }
 
-    /// The ACL that a child of `parent` inherits, if any.
-    pub(super) fn inherited(&self, parent: &str, perms: Perms) -> Option<Vec<AclEntry>> {
-        (self.is_protected(parent) && !self.acl_of(parent).is_open())
+    /// The ACL that a child of `parent` inherits, if any. `is_default`: its create names no ACL.
+    pub(super) fn inherited(&self, parent: &str, perms: Perms, is_default: bool) -> Option<Vec<AclEntry>> {
+        let is_private = !self.permits(parent, &Caller::anonymous(), Perms::READ);
+        (self.is_protected(parent) && !self.acl_of(parent).is_open() || is_default && is_private)
             .then(|| passed_on(&self.znodes[parent].acl, perms))
     }
 
@@ -82,7 +96,7 @@ impl Model {
                 continue;
             }
             let znode = &self.znodes[&path];
-            let is_contender = znode.kind.owner().is_some() && passed_on(&znode.acl, Perms::READ) == znode.acl;
+            let is_contender = is_contender(znode);
             let new = passed_on(acl, if is_contender { Perms::READ } else { Perms::ALL });
             if new != znode.acl {
                 self.check_permission(&path, caller, if is_contender { Perms::READ } else { Perms::ADMIN })?;

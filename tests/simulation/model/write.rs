@@ -128,11 +128,12 @@ impl Model {
         if arguments.mode.is_ephemeral() {
             self.require_session(request.session)?;
         }
-        let acl = resolve(&without(arguments.acl, "inherit"), &request.caller)?;
+        let acl = resolve(&without(&without(arguments.acl, "inherit"), "default"), &request.caller)?;
+        let is_default = arguments.acl.iter().any(|entry| is_subtree_entry(entry, "default"));
         // A sequential create of `/` creates a child of the root.
         let parent = parent_of(arguments.path).unwrap_or("/");
         if arguments.parents {
-            self.create_missing(parent, &acl, request, changes)?;
+            self.create_missing(parent, &acl, is_default, request, changes)?;
         }
         let mut path = arguments.path.to_owned();
         if !self.znodes.contains_key(parent) {
@@ -145,8 +146,9 @@ impl Model {
         if Path::new(path.as_str()).is_err() {
             return Err(error(Code::InvalidPath));
         }
-        let inherit = arguments.acl.iter().find(|entry| is_subtree_entry(entry, "inherit"));
-        let acl = inherit.and_then(|inherit| self.inherited(parent, inherit.perms)).unwrap_or(acl);
+        let inherit =
+            arguments.acl.iter().find(|entry| is_subtree_entry(entry, "inherit") || is_subtree_entry(entry, "default"));
+        let acl = inherit.and_then(|inherit| self.inherited(parent, inherit.perms, is_default)).unwrap_or(acl);
         self.create_at(&path, arguments.data, acl, arguments.mode.kind(request.session), request, changes)?;
         let stat = self.stat(&path);
         Ok(Reply::Created { path, stat })
@@ -157,6 +159,7 @@ impl Model {
         &mut self,
         path: &str,
         acl: &[AclEntry],
+        is_default: bool,
         request: &UpdateRequest,
         changes: &mut Vec<Change>,
     ) -> Result<(), Error> {
@@ -166,8 +169,8 @@ impl Model {
         let parent = parent_of(path).expect("the root is never missing");
         let mut ancestors = std::iter::successors(Some(parent), |path| parent_of(path));
         let existing = ancestors.find(|path| self.znodes.contains_key(*path)).expect("the root exists");
-        let acl = self.inherited(existing, Perms::ALL).unwrap_or_else(|| acl.to_vec());
-        self.create_missing(parent, &acl, request, changes)?;
+        let acl = self.inherited(existing, Perms::ALL, is_default).unwrap_or_else(|| acl.to_vec());
+        self.create_missing(parent, &acl, is_default, request, changes)?;
         self.check_permission(parent, &request.caller, Perms::CREATE)?;
         self.create_at(path, None, acl, NodeKind::Persistent, request, changes)
     }

@@ -145,6 +145,8 @@ pub(super) enum TestAcl {
     Default,
     /// The same for the contender of a lock.
     DefaultToRead,
+    /// What the open ACL of a ZooKeeper client becomes.
+    OpenUnlessProtected,
     /// Protects a subtree, in which `world:anyone` lacks the permission with this bit, if there is one.
     Protected(u32),
     /// Protects a subtree for Alice, and leaves its descendants unchanged.
@@ -187,9 +189,12 @@ impl TestAcl {
             TestAcl::NetworkAndCertificate => {
                 vec![entry(Perms::ALL, "ip", "10.1.0.0/16"), entry(Perms::ALL, "x509", ALICE_SUBJECT)]
             }
-            TestAcl::Default => vec![entry(Perms::ALL, "world", "anyone"), entry(Perms::ALL, "subtree", "inherit")],
+            TestAcl::Default => vec![entry(Perms::ALL, "world", "anyone"), entry(Perms::ALL, "subtree", "default")],
+            TestAcl::OpenUnlessProtected => {
+                vec![entry(Perms::ALL, "world", "anyone"), entry(Perms::ALL, "subtree", "inherit")]
+            }
             TestAcl::DefaultToRead => {
-                vec![entry(Perms::READ, "world", "anyone"), entry(Perms::READ, "subtree", "inherit")]
+                vec![entry(Perms::READ, "world", "anyone"), entry(Perms::READ, "subtree", "default")]
             }
             TestAcl::Protected(bit) => {
                 let owner = [entry(Perms::ALL, "digest", ALICE), entry(Perms(0), "subtree", "protected")];
@@ -335,7 +340,8 @@ fn any_new_acl() -> impl Strategy<Value = TestAcl> {
 fn any_acl() -> impl Strategy<Value = TestAcl> {
     prop_oneof![
         20 => Just(TestAcl::Open),
-        30 => Just(TestAcl::Default),
+        20 => Just(TestAcl::Default),
+        10 => Just(TestAcl::OpenUnlessProtected),
         2 => Just(TestAcl::DefaultToRead),
         5 => (0..12_u32).prop_map(TestAcl::Protected),
         1 => Just(TestAcl::ReadOnly),

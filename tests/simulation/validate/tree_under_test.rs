@@ -8,6 +8,8 @@ use quorate_tree::{Pending, PrepareRequest, Prepared, SnapshotDecoder, SnapshotE
 use quorate_types::txn::Route;
 use quorate_types::{Acl, Change, Path, Txn, Update, Zxid};
 
+use super::step::User;
+
 /// Small, so that a snapshot has many chunks.
 const CHUNK_BYTES: usize = 100;
 
@@ -115,6 +117,12 @@ impl TreeUnderTest {
             }
             if acl.as_ref() != Some(&Acl::new(znode.acl.clone())) {
                 return Err(format!("the ACL of {text} is {acl:?}, in the model {:?}", znode.acl));
+            }
+        }
+        for user in [User::Anonymous, User::Alice, User::Bob, User::Super] {
+            let expected = model.is_unrestricted(&user.caller());
+            if tree.is_unrestricted(&user.caller()) != expected {
+                return Err(format!("the tree denies the model's verdict {expected} that no ACL restricts {user:?}"));
             }
         }
         let sessions: Vec<_> = tree.sessions().map(|session| session.id).collect();

@@ -88,7 +88,7 @@ fn missing_acl_is_open_or_inherited_and_empty_acl_is_not() {
         let Op::Update(Update::Write(WriteOp::Create { acl, .. })) = converted.op else { panic!("{:?}", converted.op) };
         Ok(acl)
     };
-    let inherit = quorate_types::SubtreeEntry::Inherit.with(Perms::ALL);
+    let inherit = quorate_types::SubtreeEntry::Default.with(Perms::ALL);
     assert_eq!(acl(None), Ok([Acl::OPEN.entries(), vec![inherit]].concat()));
     assert_eq!(acl(Some(v1::Acl { entries: vec![] })), Ok(vec![]));
     let entry = |perms, id: &str| v1::AclEntry { perms, scheme: "digest".into(), id: id.into() };

@@ -36,7 +36,8 @@ fn protection_of_the_root_spares_tenants_and_reserved_znodes() {
     }
     let acl = |path| ensemble.follower.acl(path).unwrap();
     assert_eq!(["/a", "/a/new"].map(acl), [Acl::new(team()), Acl::new(team())]);
-    for path in ["/tenants/shop", "/tenants/shop/private/new", "/zookeeper", "/zookeeper/quota/new"] {
+    assert_eq!(acl("/tenants/shop/private/new"), Acl::new(private()));
+    for path in ["/tenants/shop", "/zookeeper", "/zookeeper/quota/new"] {
         assert!(acl(path).is_open(), "{path}");
     }
 }

@@ -336,3 +336,24 @@ fn restore_merges_registries_of_tenants() {
     assert_eq!((gone, ensemble.leader.stat("/tenants/gone")), (Some(TenantState::Deleted), None));
     super::properties::assert_consistent(&mut ensemble.leader);
 }
+
+#[test]
+fn wider_access_is_found_in_slices_among_many_private_znodes() {
+    let readers = |names: &[&str]| names.iter().map(|name| entry(Perms::READ, "sasl", name)).collect::<Vec<_>>();
+    let mut ensemble = TestEnsemble::new();
+    ensemble.caller = Caller::server();
+    for number in 0..3_000 {
+        ensemble.must(create_with_acl(&alloc::format!("/{number}"), readers(&["ann", "bob"])));
+    }
+    let backup = ensemble.backup();
+    for (path, names) in [("/0", &["ann"][..]), ("/1500", &["ann", "bob", "eve"]), ("/2999", &["bob"])] {
+        ensemble.must(set_acl(path, readers(names), Precondition::None));
+    }
+    let id = ensemble.begin(backup.zxid);
+    ensemble.send(id, &backup.bytes, 50_000).unwrap();
+    let find = |from| ensemble.follower.find_wider_access(id, from).unwrap();
+    let slices: Vec<_> = core::iter::successors(Some(find(0)), |slice| slice.next.map(find)).collect();
+    assert!(slices.len() > 2);
+    let subtrees: Vec<_> = slices.into_iter().flat_map(|slice| slice.subtrees).collect();
+    assert_eq!(subtrees, ["/0 gets back sasl:bob:r", "/2999 gets back sasl:ann:r"]);
+}

@@ -53,16 +53,17 @@ export type CreateRequest = Message<"quorate.v1.CreateRequest"> & {
   ttlMs: bigint;
 
   /**
-   * Default: the parent's ACL in a protected subtree, and elsewhere all permissions for all callers.
+   * Default: the parent's ACL if the parent is private or in a protected subtree, and otherwise all permissions for
+   * all callers.
    *
    * @generated from field: optional quorate.v1.Acl acl = 5;
    */
   acl?: Acl | undefined;
 
   /**
-   * Create missing ancestors, as persistent znodes with null data. In a protected subtree they get the ACL of their
-   * parent, and elsewhere the ACL of this request. A Multi cannot do this: it fails
-   * with BAD_ARGUMENTS if an ancestor is missing.
+   * Create missing ancestors, as persistent znodes with null data. They get the ACL of this request, or its default; in
+   * a protected subtree always that of their parent. A Multi cannot do this: it fails with BAD_ARGUMENTS if an
+   * ancestor is missing.
    *
    * @generated from field: bool create_parents = 6;
    */

@@ -55,3 +55,19 @@ fn older_leader_is_not_asked_to_inherit() {
     transfer_leadership(&mut world, THREE);
     assert_eq!(code(world.request(ONE, set())), Some(Code::InvalidAcl));
 }
+
+#[test]
+fn child_of_a_private_znode_is_private_unless_the_leader_is_older() {
+    let mut world = world_where_two_lacks(Features::DEFAULT_ACLS, TWO);
+    let private = alloc::vec![AclEntry { perms: Perms::CREATE, ..AclEntry::open() }];
+    assert_eq!(code(world.request(ONE, create_with("/a", private))), None);
+    for (leader, path, denial) in [(TWO, "/a/open", None), (THREE, "/a/private", Some(Code::NoAuth))] {
+        if world.leader() != leader {
+            transfer_leadership(&mut world, leader);
+        }
+        assert_eq!(code(world.request(ONE, create_with(path, Acl::default_entries()))), None);
+        let precondition = quorate_types::Precondition::None;
+        let set = WriteOp::SetData { path: Path::new(path).unwrap(), data: None, precondition, create: None };
+        assert_eq!(code(world.request(ONE, set)), denial, "{path}");
+    }
+}

@@ -63,3 +63,14 @@ fn leader_without_tenants_gets_no_write_of_a_tenant() {
     world.settle();
     assert_eq!(code(world.take_answer(ONE, tag)), Some(Code::Unimplemented));
 }
+
+#[test]
+fn older_leader_is_not_asked_to_revoke_a_given_token() {
+    let revoke =
+        |issued_s| Update::Tenant(TenantChange::Revoke { tenant: None, subject: Some("a/b".into()), issued_s });
+    let mut world = world_where_two_lacks(Features::DATED_REVOCATIONS, TWO);
+    assert_eq!(code(world.request(ONE, revoke(Some(7)))), Some(Code::Unimplemented));
+    assert_eq!(code(world.request(ONE, revoke(None))), None);
+    transfer_leadership(&mut world, THREE);
+    assert_eq!(code(world.request(ONE, revoke(Some(7)))), None);
+}

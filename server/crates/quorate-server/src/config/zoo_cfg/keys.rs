@@ -100,6 +100,10 @@ const KEYS: &[(&str, KeySupport)] = &[
     ("closeSessionTxn.enabled", Internal),
     ("flushDelay", Fixed(&["0"], "concurrent writes are synced together without a delay")),
     ("maxWriteQueuePollTime", Internal),
+    ("multiRead.maxOps", Fixed(NONE, "the limits of a multi apply")),
+    ("multiRead.maxResponseBytes", Fixed(NONE, "the limits of a multi apply")),
+    ("hostProvider.dnsSrvRefreshIntervalSeconds", Internal),
+    ("shuffleDnsResponse", Internal),
     ("maxBatchSize", Internal),
     ("forceSnapshotSync", Fixed(NO, "the leader chooses between a snapshot and the missing txns")),
     // Time.
@@ -194,6 +198,7 @@ const KEYS: &[(&str, KeySupport)] = &[
     ("kerberos.removeRealmFromPrincipal", Supported),
     ("kerberos.canonicalizeHostNames", Internal),
     ("kerberos.minReLoginTimeMs", Java),
+    ("kerberos.shutdownTimeoutMs", Java),
     ("jaasLoginRenew", Java),
     ("kinit", Java),
     (logins::JAAS, Supported),

@@ -17,7 +17,7 @@ use super::*;
 use crate::config::tests::parse_flags;
 use crate::config::{Config, ConfigError};
 
-/// All keys in the documentation and the code of ZooKeeper 3.9.
+/// All keys in the documentation and the code of ZooKeeper 3.10.
 const KNOWN: &str = include_str!("tests/known.txt");
 
 /// Directory with a `dataDir` and a `zoo.cfg`.
@@ -457,6 +457,7 @@ fn every_supported_key_changes_the_configuration() {
     let list = "server.1=127.0.0.1:1:2;2181\nserver.2=127.0.0.1:3:4";
     let tls = "ssl.keyStore.location=k\nssl.trustStore.location=t\nsecureClientPort=2281";
     let quorum = format!("{list}\nsslQuorum=true\nssl.quorum.keyStore.location=k\nssl.quorum.trustStore.location=t");
+    let stores = format!("{tls}\n{quorum}\nssl.server.trustStore.location=s\nssl.quorum.server.trustStore.location=s");
     let other = tempfile::tempdir().unwrap();
     let dir = other.path().to_str().unwrap();
     fs::write(other.path().join("dynamic"), "server.3=127.0.0.1:5:6").unwrap();
@@ -508,6 +509,12 @@ fn every_supported_key_changes_the_configuration() {
         (tls, "ssl.trustStore.location", "other"),
         (tls, "ssl.trustStore.password", "other"),
         (tls, "ssl.trustStore.passwordPath", "other"),
+        (tls, "ssl.server.trustStore.location", "other"),
+        (&stores, "ssl.server.trustStore.password", "other"),
+        (&stores, "ssl.server.trustStore.passwordPath", "other"),
+        (&quorum, "ssl.quorum.server.trustStore.location", "other"),
+        (&stores, "ssl.quorum.server.trustStore.password", "other"),
+        (&stores, "ssl.quorum.server.trustStore.passwordPath", "other"),
         (tls, "ssl.clientAuth", "none"),
         ("", "ssl.authProvider", "custom"),
         (&quorum, "sslQuorum", "false"),
@@ -535,6 +542,7 @@ fn every_supported_key_changes_the_configuration() {
     let mut seen = BTreeSet::from(["dataDir", "datadir.autocreate", "group", "weight"]);
     // These keys have no effect, because the content of a key store shows its type.
     seen.extend(["ssl.keyStore.type", "ssl.trustStore.type", "ssl.quorum.keyStore.type", "ssl.quorum.trustStore.type"]);
+    seen.extend(["ssl.server.trustStore.type", "ssl.quorum.server.trustStore.type"]);
     for (before, key, value) in samples {
         let config_dir = ConfigDir::with(&format!("clientPort=2181\n{before}"), Some("1"));
         let without = config_dir.resolve(&[]);
