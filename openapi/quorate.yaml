@@ -1659,7 +1659,7 @@ paths:
         The response is a snapshot file with the whole state as of one zxid, while writes continue. It includes everything
         that the server behind the gateway had applied when the request arrived. `Quorate-Zxid` has the zxid of the state.
         The file has checksums, so a restore detects damage. It contains all znodes regardless of ACLs, so protect it like
-        the servers' own data. The request needs every permission on `/`. A body that is shorter than `Content-Length` was
+        the servers' own data. The request is for operators. A body that is shorter than `Content-Length` was
         cut off.
       operationId: getSnapshot
       parameters:
@@ -1761,7 +1761,7 @@ paths:
         Replaces the whole state by the backup, on all servers at the same zxid. All writes since the backup are lost. Every
         session ends as if it had expired, and every watch ends. The ensemble keeps its configuration, and its zxids
         continue to grow. If the request fails, nothing has changed, unless the problem has `maybe_applied`. The request
-        needs every permission on `/`.
+        is for operators with every permission on `/`.
 
         With `tenant`, only the znodes of this tenant are replaced, and only its sessions end. If such a request fails with
         `maybe_applied`, the tenant may have a part of its znodes: restore the backup again.
@@ -1770,6 +1770,14 @@ paths:
       - name: force_cluster
         in: query
         description: Accept a backup of another ensemble.
+        required: false
+        schema:
+          type: boolean
+      - name: allow_wider_access
+        in: query
+        description: |-
+          Accept a backup that gives more access to existing znodes than their ACLs do now, or that ends the protection of
+          a subtree.
         required: false
         schema:
           type: boolean
@@ -4353,6 +4361,88 @@ paths:
               schema:
                 $ref: '#/components/schemas/Problem'
   /v1/revocations:
+    get:
+      tags:
+      - tenants
+      summary: List the revocations.
+      description: Needs the scope to revoke tokens. A caller of a tenant gets only the revocations of that tenant.
+      operationId: listRevocations
+      parameters:
+      - name: page_token
+        in: query
+        description: 'Start of the page: the `next_page_token` of the previous page.'
+        required: false
+        schema:
+          type: string
+      responses:
+        '200':
+          description: The revocations
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Revocations'
+        '401':
+          description: The token is missing or not valid
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        '403':
+          description: The caller lacks a permission or a scope
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            WWW-Authenticate:
+              schema:
+                type: string
+              description: Which token is needed (RFC 6750). Missing in a 403 of servers that ignore tokens.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
+        default:
+          description: Error
+          headers:
+            Quorate-Zxid:
+              schema:
+                type: string
+              description: Cluster id and zxid of the state that the response shows, `0x<cluster id>:0x<zxid>`.
+            X-Request-Id:
+              schema:
+                type: string
+              description: 'Identifies the request in logs: the client''s own id, or a generated one.'
+          content:
+            application/problem+json:
+              schema:
+                $ref: '#/components/schemas/Problem'
     post:
       tags:
       - tenants
@@ -8394,15 +8484,6 @@ components:
           items:
             $ref: '#/components/schemas/Member'
           description: The ensemble's servers.
-        new_tenant_claims:
-          type: array
-          items:
-            type: string
-          description: |-
-            The issuers that have got a `tenant_claim` since the server's start, and have no `tenant_required`. Until its next
-            start, the server accepts their tokens without a tenant. Missing if there are none.
-          example:
-          - corp
         role:
           type: string
           description: The role of that server.
@@ -8750,8 +8831,8 @@ components:
           items:
             $ref: '#/components/schemas/AclEntry'
           description: |-
-            ACL of the znode. Default: the parent's ACL in a protected subtree, and elsewhere all permissions for all
-            callers.
+            ACL of the znode. Default: the parent's ACL if the parent is private or in a protected subtree, and otherwise
+            all permissions for all callers.
         data:
           description: |-
             The data: text in the given `encoding`, or null for null data, which is the default. Any other JSON value is
@@ -10197,11 +10278,61 @@ components:
           description: The zxid of the state in the backup.
           example: '0x100000007'
           pattern: ^0x[0-9a-f]{1,16}$
+        warnings:
+          type: array
+          items:
+            type: string
+          description: 'With `allow_wider_access`: a sentence for each subtree whose access has widened. Missing if there is none.'
+          example:
+          - /billing gets back jwt:corp/bob:r
         zxid:
           type: string
           description: The txn that replaced the state.
           example: '0x10000002a'
           pattern: ^0x[0-9a-f]{1,16}$
+    Revocation:
+      type: object
+      description: 'Refused tokens: those that match all fields that are not null.'
+      required:
+      - tenant
+      - subject
+      - issued_until
+      properties:
+        issued_until:
+          type: string
+          format: date-time
+          description: The tokens were issued until this time.
+          example: 2026-11-21T09:08:35.000Z
+        subject:
+          type:
+          - string
+          - 'null'
+          description: The subject of the tokens, as `issuer/subject`; null for any.
+          example: corp/alice
+        tenant:
+          type:
+          - string
+          - 'null'
+          description: The tenant of the tokens; null for any.
+          example: shop
+    Revocations:
+      type: object
+      description: A page of the revocations in force.
+      required:
+      - revocations
+      - next_page_token
+      properties:
+        next_page_token:
+          type:
+          - string
+          - 'null'
+          description: The `page_token` of the next page; null on the last page.
+          example: null
+        revocations:
+          type: array
+          items:
+            $ref: '#/components/schemas/Revocation'
+          description: At most 1,000, sorted by tenant and subject.
     SearchLine:
       oneOf:
       - $ref: '#/components/schemas/SearchLineOneOf'
@@ -10836,16 +10967,21 @@ components:
           example: 3
     SubjectRevocation:
       type: object
-      description: Selects the tokens of a subject.
-      required:
-      - subject
+      description: Selects the tokens of a subject, with one of the two fields.
       properties:
         subject:
           type: string
           description: 'The subject of the tokens: `issuer/subject`, as in an ACL entry for `jwt`.'
           example: corp/alice
           minLength: 1
+        token:
+          type: string
+          description: A leaked token of the subject. It is refused afterwards, even if the clock of its issuer is ahead.
+          example: eyJhbGciOi..
+          minLength: 1
       additionalProperties: false
+      example:
+        subject: corp/alice
     SubtreeSize:
       type: object
       description: The space that a znode and its descendants take.
@@ -11347,8 +11483,8 @@ components:
           items:
             $ref: '#/components/schemas/AclEntry'
           description: |-
-            ACL of a new znode. Default: the parent's ACL in a protected subtree, and elsewhere all permissions for all
-            callers.
+            ACL of a new znode. Default: the parent's ACL if the parent is private or in a protected subtree, and otherwise
+            all permissions for all callers.
         data:
           description: 'The data: text in the given `encoding`, or null for null data. Any other JSON value is stored as JSON text.'
         encoding:

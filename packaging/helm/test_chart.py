@@ -185,10 +185,9 @@ def test_job_with_a_token_gets_no_key_of_the_servers():
     assert "items" not in secret_at(backup_pod(render(VALUES["tls"])), "/tls")
 
 
-@pytest.mark.parametrize("security", [INSECURE, {"tls": ON}])
 @pytest.mark.parametrize("own", ["", "own"])
-def test_servers_and_backups_share_a_password(security, own):
-    manifests = render(security | OBSERVERS | {"backups": ON | {"passwordSecret": own}})
+def test_servers_and_backups_share_a_password(own):
+    manifests = render({"tls": ON} | OBSERVERS | {"backups": ON | {"passwordSecret": own}})
     assert ("Secret/quorate-operator" in manifests) == (not own)
     for pod, variable in (
         (server_pod(manifests), "SHARED_PASSWORD_FILE"),
@@ -208,8 +207,8 @@ def test_password_is_random_and_changes_no_pod():
     assert re.fullmatch(r"operator:[A-Za-z0-9]{32}\n", line)
 
 
-@pytest.mark.parametrize("values", [INSECURE, {"tls": ON}, VALUES["all"]])
-def test_only_backups_without_tokens_need_a_shared_password(values):
+@pytest.mark.parametrize("values", [INSECURE | {"backups": ON}, {"tls": ON}, VALUES["all"]])
+def test_only_backups_with_tls_and_without_tokens_get_a_shared_password(values):
     manifests = render(values)
     manifests.pop("ConfigMap/quorate")
     assert "operator.password" not in str(manifests)

@@ -286,10 +286,9 @@ def test_members_change_with_acls_and_without_a_shared_password(ensemble: Ensemb
         ensemble.install(VALUES["tls"], replicas)
 
 
-@pytest.mark.parametrize("security", ["plain", "tls"])
-def test_own_password_takes_backups_despite_an_acl_on_the_root(ensemble: Ensemble, security: str) -> None:
+def test_own_password_takes_backups_despite_an_acl_on_the_root(ensemble: Ensemble) -> None:
     ensemble.call("POST", "secrets", {"metadata": {"name": "own"}, "stringData": {"operator.password": "me:secret"}})
-    ensemble.install(VALUES[security] | {"backups": ON | {"passwordSecret": "own"}}, 3)
+    ensemble.install(VALUES["tls"] | {"backups": ON | {"passwordSecret": "own"}}, 3)
     ensemble.restrict("/")
     ensemble.job("backup")
 

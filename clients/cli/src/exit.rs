@@ -228,7 +228,7 @@ fn advice(error: &Error) -> Option<&'static str> {
         Reason::NotEmpty => "delete its descendants, too, with `deleteall`",
         Reason::NoChildrenForEphemerals => "an ephemeral znode cannot have children: choose another parent",
         // The message names the scope.
-        Reason::NoAuth if error.message().contains("the scope ") => {
+        Reason::NoAuth if ["the scope ", "has no scope"].iter().any(|part| error.message().contains(part)) => {
             "use a token with this scope, or a grant in the servers' auth file; `quorate whoami` shows your scopes"
         }
         Reason::NoAuth if error.message().contains("operator's password") => {

@@ -76,7 +76,7 @@ async fn gateway_without_tokens_rejects_chosen_tenant() {
     let choose = |uri| request_of("alice", uri).header("quorate-tenant", "shop");
     let refused = send(&gateway, choose("/v1/znodes/a"), "").await;
     assert_eq!(refused.status_and_code(), (501, "UNIMPLEMENTED".to_owned()));
-    assert!(refused.json()["detail"].as_str().unwrap().contains("--tokens"));
+    assert!(refused.json()["detail"].as_str().unwrap().contains("--lend-identity"));
     assert_eq!(fake.take_operations(), []);
     assert_eq!(send(&gateway, choose("/livez"), "").await.status, StatusCode::OK);
 }

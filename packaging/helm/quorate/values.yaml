@@ -73,12 +73,12 @@ monitoring:
   labels: {}
 
 backups:
-  # Without tokens, a change of this value restarts the servers, which get the job's password at their start.
+  # With TLS but without tokens, a change of this value restarts the servers, which then get the job's password.
   enabled: false
   schedule: "0 3 * * *"
   # Number of backups that stay.
   keep: 14
-  # Without tokens: a secret whose key operator.password has the line NAME:PASSWORD. It makes the job the super user.
+  # With TLS but without tokens: a secret with NAME:PASSWORD in the key operator.password, which makes the job the super user.
   # Empty: the chart creates NAME-operator. Name your own if you use `helm template` or Argo CD, which cannot read that
   # secret back, and would change the password each time.
   passwordSecret: ""

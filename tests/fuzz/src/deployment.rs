@@ -145,7 +145,13 @@ impl Site {
             start_gateway(&server, client(), false, &shutdown).await,
         ];
 
-        let operator = if has_auth_file { client().token(&tokens[0]).build() } else { client().build() };
+        let operator = if has_auth_file {
+            client().token(&tokens[0]).build()
+        } else {
+            let credentials = fs::read_to_string(dir.path().join("data/operator.password")).expect("it has a password");
+            let (name, password) = credentials.trim().split_once(':').expect("a password has a name");
+            client().build().with_password(name, password)
+        };
         let mut clients = vec![operator.clone()];
         if has_auth_file {
             operator.create_tenant("shop").await.expect("a tenant can be created");

@@ -170,7 +170,8 @@ async fn one_refusal_changes_nothing_and_the_dry_run_says_so() {
     fs::remove_file(it.file("host")).unwrap();
     it.apply("--prune", 0, "1 created, 0 updated, 1 deleted");
     it.cli.run_ok(&["create", "/private", "x", "ip:127.0.0.1:cdrwa"]);
-    it.apply("--to /private/app -n", 0, "open to all");
+    it.apply("--to /private/app", 0, "created");
+    assert_eq!(it.cli.run_ok(&["getAcl", "/private/app/more"]), "ip:127.0.0.1:cdrwa\n");
 }
 
 #[test]

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use quorate_client::Client;
-use quorate_tests::harness::{Server, remove_settings, server_binary, wait};
+use quorate_tests::harness::{Server, ServerOptions, remove_settings, server_binary, wait};
 use quorate_tree::Tree;
 
 use super::{Cli, RunningCommand, parse_zxid};
@@ -125,7 +125,8 @@ fn restore_without_a_terminal_needs_yes() {
 
 #[test]
 fn backup_and_restore_need_all_permissions_on_the_root() {
-    let server = Server::start();
+    // In a trusted network, no other ACL counts.
+    let server = Server::start_with(ServerOptions { arguments: vec!["--insecure".to_owned()], ..Default::default() });
     let cli = Cli::of(&server);
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("all.snapshot");

@@ -210,7 +210,7 @@ fn stopped_recursive_set_acl_counts_all_results() {
                    until then, parents may have interim ACLs, which lock out former readers but not writers\n\
                    quorate: the ACL of /app/a does not grant you ADMIN\n  \
                    `quorate whoami` shows your identities. The super user can change any ACL: use --password-file \
-                   with the password of the server's zookeeper_super_digest, or a token with the scope super\n";
+                   with the file operator.password in the server's data directory, or a token with the scope super\n";
     cli.run_failing(&["setAcl", "-R", "/app", "world:anyone:ra"], 5, stopped);
     assert_eq!(cli.run_ok(&["getAcl", "/app/a/x"]), "world:anyone:ra\n");
     let stopped = cli.run(&["--output", "json", "setAcl", "-R", "/app", "world:anyone:ra"]);

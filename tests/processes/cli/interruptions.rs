@@ -278,7 +278,7 @@ async fn hidden_folder_fails_protect_at_each_size_unless_it_is_protected() {
         let in_one_txn =
             Cli::of(&stage.server).run(&["--password-file", password.to_str().unwrap(), "protect", &small]);
         assert_eq!((in_one_txn.code, stage.run(Some("me"), "protect ~", &large, usize::MAX).await), (code, Some(code)));
-        for (line, code) in [("setAcl -R ~ @me:ra", code), ("zkCli.sh setAcl -R ~ @me:ra", 1)] {
+        for (line, code) in [("setAcl -R ~ @me:ra --unprotect", code), ("zkCli.sh setAcl -R ~ @me:ra", 1)] {
             assert_eq!(stage.run(Some("me"), line, &large, usize::MAX).await, Some(code), "{line}");
         }
     }

@@ -3,7 +3,7 @@
 use std::os::unix::process::ExitStatusExt as _;
 use std::time::{Duration, Instant};
 
-use quorate_tests::harness::{Faults, Server, is_running, strict, wait};
+use quorate_tests::harness::{Faults, Server, ServerOptions, is_running, strict, wait};
 
 use super::{Cli, CommandOutput, RunningCommand};
 
@@ -84,8 +84,8 @@ fn waiting_client_names_the_holder_whose_session_an_operator_can_end() {
 }
 
 #[test]
-fn acl_of_the_root_protects_sessions_from_other_clients() {
-    let server = Server::start();
+fn acl_of_the_root_protects_sessions_from_other_clients_in_a_trusted_network() {
+    let server = Server::start_with(ServerOptions { arguments: vec!["--insecure".to_owned()], ..Default::default() });
     let cli = Cli::of(&server);
     let mut holder = cli.start(&["lock", "/a"]);
     holder.next_line();

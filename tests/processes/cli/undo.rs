@@ -265,7 +265,7 @@ fn opened_znode_comes_back_open_for_a_caller_who_cannot_see_the_protection() {
 #[test]
 fn deleted_ancestors_come_back_as_they_were_and_without_their_other_children() {
     let Shop { ann, bob, .. } = &Shop::start();
-    ann.all_ok(&["create /app top jwt:local/ann:cdrwa", "create /app/host a", "create /app/port 1"]);
+    ann.all_ok(&["create /app top jwt:local/ann:cdrwa", "create /app/host a world:anyone:cdrwa", "create /app/port 1"]);
     let acl = ann.ok("getAcl /app");
     ann.ok("deleteall /app --yes");
     check(bob.run("undo /app/host --yes"), 5, "on its ancestors");

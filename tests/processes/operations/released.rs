@@ -109,7 +109,7 @@ fn serve(home: &tempfile::TempDir) -> Server {
 
 /// Starts a server whose clock shows `time`, in seconds since the Unix epoch.
 fn serve_at(home: &tempfile::TempDir, time: u64, auth_file: &Path, more_arguments: &[&str]) -> Server {
-    let faults = Faults::new(home.path().join("faults"));
+    let faults = Faults::new(home.path().join(format!("faults-{time}")));
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
     faults.set_wall_clock((time as i64 - now as i64) * 1_000);
     let environment = faults.environment().map(|(name, value)| (name.to_owned(), value.display().to_string()));
@@ -302,8 +302,13 @@ async fn check_tenants(release: &str) {
     let recorded = read_recorded(release, "tenants");
     let access = recorded.access.as_ref().unwrap();
     assert_eq!(recorded.state["digest"], replay_digest(&home.path().join("data")));
+    // The tokens of the earlier releases name no scope, so they need the step in the changelog.
+    let step = if RELEASES[4..].contains(&release) { "" } else { "scope_required = false\n" };
+    let auth_file = home.path().join("auth.toml");
+    fs::write(&auth_file, fs::read_to_string(recorded_file(release, "auth/auth.toml")).unwrap() + step).unwrap();
+    fs::copy(recorded_file(release, "auth/local.pub"), home.path().join("local.pub")).unwrap();
     // At the time of the recording, the tokens are valid.
-    let mut server = serve_at(&home, access.time, &recorded_file(release, "auth/auth.toml"), &[]);
+    let mut server = serve_at(&home, access.time, &auth_file, &[]);
     let as_caller = |server: &Server, name: &str| server.rest().with_token(&access.tokens[name]);
     assert_same_state(&as_caller(&server, "operator"), &recorded, release).await;
     for client_state in &recorded.client_state {
@@ -473,7 +478,7 @@ fn check_labelled_backup(release: &str) {
         let data_dir = Some(home.path().join("data"));
         let arguments = vec![format!("--backup-label={label}")];
         let server = Server::start_with(ServerOptions { data_dir, arguments, ..ServerOptions::default() });
-        let restore = ["--server", server.address("grpc"), "restore", "--yes"];
+        let restore = ["--server", server.address("grpc"), "restore", "--yes", "--allow-wider-access"];
         let output = quorate_command().args(restore).arg(&backup).output().unwrap();
         let names_label = String::from_utf8_lossy(&output.stderr).contains("backup_label");
         assert_eq!((output.status.success(), names_label), (is_accepted, !is_accepted), "{output:?}");

@@ -138,12 +138,12 @@ async fn server_that_is_no_member_gets_no_data_for_a_certificate_of_a_client() {
         let server = start(1, "127.0.0.1", &member, checks_names);
         client(&server).create("/secret", "x").await.unwrap();
         let stranger = start(2, "alice", &format!("{member},{stranger}:observer"), false);
-        let has_data = async || stranger.rest().get("/v1/znodes/secret?timeout=1s").await.unwrap().status.is_success();
+        let status = async || stranger.rest().get("/v1/znodes/secret").await.unwrap().status;
         if checks_names {
-            server.wait_for_log("not a member").await;
-            assert!(!has_data().await);
+            server.wait_for_log("first add the server").await;
+            assert_eq!(status().await, StatusCode::SERVICE_UNAVAILABLE);
         } else {
-            wait::until("the copy", has_data).await;
+            wait::until("the copy", async || status().await == StatusCode::OK).await;
         }
     }
 }

@@ -188,7 +188,9 @@ async fn server_with_a_client_ca_refuses_clients_without_a_certificate() {
 
     // The gateway connects to the server with the certificate of `alice`, and serves HTTPS with another certificate.
     let tls = ["--tls-cert", path_text(&files.cert), "--tls-key", path_text(&files.key)];
-    let gateway = Gateway::start(&[&address], &[&authenticated[2..], &tls].concat());
+    let without_identity = Gateway::start(&[&address], &authenticated[2..]);
+    assert_eq!(without_identity.rest().get("/v1/whoami").await.unwrap().body, r#"{"identities":[]}"#);
+    let gateway = Gateway::start(&[&address], &[&authenticated[2..], &tls, &["--lend-identity"]].concat());
     let url = format!("https://{}/v1/znodes/greeting", gateway.address());
     let response = run_curl(&["--cacert", path_text(&ca), &url]);
     assert_eq!((response.code, response.stdout.as_str()), (0, "hello"), "{response:?}");
@@ -209,8 +211,7 @@ async fn client_certificates_of_zookeeper_work() {
     let trusted = authority.dir().join("trusted.pem");
     let auth_file = authority.dir().join("auth.toml");
     fs::write(&trusted, format!("{}{}", authority.pem(), fs::read_to_string(&own.cert).unwrap())).unwrap();
-    // Callers without a token have to prove who they are.
-    fs::write(&auth_file, "").unwrap();
+    fs::write(&auth_file, "anonymous = ['znode:read']").unwrap();
     let files = authority.issue(HOST);
     let mut arguments = vec!["--tls-client-ca", path_text(&trusted), "--auth", path_text(&auth_file)];
     arguments.extend(["--zookeeper-tls", "127.0.0.1:0"]);

@@ -22,9 +22,8 @@ Examples:
 The notation of servers is that of `quorate serve --member`:
 ID=HOST:PORT[:observer][;grpc=HOST:PORT][;http=HOST:PORT][;zookeeper=HOST:PORT]
 
-Start a server before you add it: it copies the ensemble's state, and
-`quorate members` shows its progress. With `auth` and `peer_tls_cert`, the
-members refuse unknown servers: add the server as an observer, then start it.
+Add a new server as an observer, and then start it: it copies the ensemble's
+state, and `quorate members` shows its progress. Then let it vote.
 A removed server continues without a vote: stop it, or add it again.";
 
 pub(crate) const TRANSFER_EXAMPLES: &str = "\

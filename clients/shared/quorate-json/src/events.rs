@@ -153,7 +153,8 @@ fn notes(request: &proto::ListEventsRequest, response: &proto::ListEventsRespons
         notes.push(format!("events before {} may be missing, because there were too many", Timestamp(time_ms)));
     }
     if response.sessions_hidden {
-        notes.push("the ends of sessions are missing: they need the scope cluster:read, or tenant:admin".to_owned());
+        let needed = "the scope cluster:read or tenant:admin, or without an auth file the operator's password";
+        notes.push(format!("the ends of sessions are missing: they need {needed}"));
     }
     if response.history_hidden {
         notes.push("released locks are missing: you may not read the history of this path".to_owned());

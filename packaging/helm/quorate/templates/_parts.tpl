@@ -125,10 +125,10 @@ QUORATE_KEY: /tls/tls.key
 
 {{/*
 Name of the secret with the operator's password that all servers share, or nothing. Only the job for backups needs one,
-because it may reach any server. Servers with an auth file accept no such password.
+because it may reach any server. Servers with an auth file accept no such password, and clients send none without TLS.
 */}}
 {{- define "quorate.passwordSecret" -}}
-{{- if and .Values.backups.enabled (not .Values.tokens.enabled) -}}
+{{- if and .Values.backups.enabled .Values.tls.enabled (not .Values.tokens.enabled) -}}
 {{ .Values.backups.passwordSecret | default (printf "%s-operator" (include "quorate.name" .)) }}
 {{- end }}
 {{- end }}

@@ -8,7 +8,7 @@ use alloc::format;
 use alloc::string::String;
 
 use quorate_tree::{CONFIG, acl};
-use quorate_types::{Caller, Code, Error, Inspection, LeaderOp, LocalOp, Op, Perms, Restore, Update};
+use quorate_types::{Caller, Code, Error, Features, Inspection, LeaderOp, LocalOp, Op, Perms, Restore, Update};
 
 use crate::context::Context;
 
@@ -28,9 +28,10 @@ pub enum Operators {
 pub(crate) fn check(op: &Op, caller: &Caller, cx: &Context) -> Result<(), Error> {
     match op {
         Op::Update(Update::Restore(Restore::Abort { .. })) => Ok(()),
-        Op::Reconfigure(_) => check_reconfiguration(caller, cx),
+        Op::Reconfigure(_) if may_reconfigure(caller, cx) => Ok(()),
         // Each step of a restore is checked, because a znode may have become private since the first.
         Op::Update(Update::Restore(_))
+        | Op::Reconfigure(_)
         | Op::Local(LocalOp::Snapshot | LocalOp::Inspect(Inspection::Operator))
         | Op::Leader(LeaderOp::Sessions(_))
         | Op::EndSession(_) => check_caller(caller, cx),
@@ -38,13 +39,19 @@ pub(crate) fn check(op: &Op, caller: &Caller, cx: &Context) -> Result<(), Error>
     }
 }
 
-/// As in ZooKeeper, the ACL of `/zookeeper/config` can let others change the members.
-pub(crate) fn check_reconfiguration(caller: &Caller, cx: &Context) -> Result<(), Error> {
-    let is_granted = cx.tree.acl(CONFIG).is_some_and(|acl| acl::permits(&acl, caller, Perms::WRITE));
-    if is_granted { Ok(()) } else { check_caller(caller, cx) }
+/// On the leader: checks the caller again, because the server that has received the request may have had an outdated
+/// tree.
+pub(crate) fn check_again(caller: &Caller, cx: &Context) -> Result<(), Error> {
+    let all_know_operators = cx.agreement.zab.common_features().contains(Features::OPERATOR_PASSWORDS);
+    if all_know_operators { check_caller(caller, cx) } else { Ok(()) }
 }
 
-pub(crate) fn check_caller(caller: &Caller, cx: &Context) -> Result<(), Error> {
+/// As in ZooKeeper, the ACL of `/zookeeper/config` can let others than operators change the members.
+pub(crate) fn may_reconfigure(caller: &Caller, cx: &Context) -> bool {
+    cx.tree.acl(CONFIG).is_some_and(|acl| acl::permits(&acl, caller, Perms::WRITE))
+}
+
+fn check_caller(caller: &Caller, cx: &Context) -> Result<(), Error> {
     match &cx.config.operators {
         Operators::Unrestricted { password_file } if !cx.tree.is_unrestricted(caller) => {
             let server = cx.config.server;

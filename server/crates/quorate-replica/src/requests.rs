@@ -247,9 +247,9 @@ impl Replica {
             false => _ = self.sessions.touch_if_valid(request, use_of_write(&request.op), &self.cx),
         }
         self.disk_space.admit(&request.op)?;
-        // The server that has received the request may have had an outdated tree.
-        if leads && matches!(request.op, Proposal::Reconfigure(_)) {
-            operators::check_reconfiguration(&request.caller, &self.cx)?;
+        let is_reconfiguration = matches!(request.op, Proposal::Reconfigure(_));
+        if leads && is_reconfiguration && !operators::may_reconfigure(&request.caller, &self.cx) {
+            operators::check_again(&request.caller, &self.cx)?;
         }
         if let Proposal::Update(update) = &request.op
             && leads

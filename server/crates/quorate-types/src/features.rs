@@ -100,6 +100,9 @@ bitflags::bitflags! {
 
         /// A leader accepts a [`crate::TenantChange::Revoke`] with the time of a token.
         const DATED_REVOCATIONS = 1 << 28;
+
+        /// A learner knows the operator's password, so it forwards the requests of an operator as the super user's.
+        const OPERATOR_PASSWORDS = 1 << 29;
     }
 }
 

@@ -53,7 +53,7 @@ pub(super) fn run(input: &[u8]) {
     let mut may_have_revoked = false;
     with_deployment(async |deployment| {
         let site = if matches!(usage, Use::Whole | Use::File) { &deployment.open } else { &deployment.secured };
-        let restore = site.operator.restore(stream::iter([Bytes::from(file)])).force_cluster();
+        let restore = site.operator.restore(stream::iter([Bytes::from(file)])).force_cluster().allow_wider_access();
         let restore = match usage {
             Use::Whole | Use::File => restore,
             Use::Tenant => restore.tenant("shop"),

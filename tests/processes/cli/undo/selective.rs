@@ -450,7 +450,7 @@ fn later_acls_lock_nobody_out_who_was_not_removed() {
         admin.last_zxid()
     };
     // The private parent comes back without bob, which does not remove him from its child.
-    let start = run("create /team; create /team/dir x ANN; create /team/dir/key v");
+    let start = run("create /team; create /team/dir x ANN; create /team/dir/key v world:anyone:cdrwa");
     run("protect /team/dir ANN,BOB --yes; deleteall /team/dir --yes");
     ann.ok(&format!("undo /team --at {start} --yes"));
     bob.ok("get /team/dir/key");
@@ -633,8 +633,8 @@ fn open_znode_inherits_digests_if_nobody_has_lost_access_to_it() {
 fn new_parent_makes_no_newcomer_of_one_who_has_lost_a_public_value() {
     let Shop { ann, .. } = &Shop::start();
     let cases = [
-        "protect DIR ANN --yes; deleteall DIR --yes; put KEY x",
-        "protect DIR ANN --yes; deleteall DIR --yes; put KEY x; setAcl DIR ANN,BOB; setAcl KEY ANN,BOB",
+        "protect DIR ANN --yes; deleteall DIR --yes; create -p KEY x world:anyone:cdrwa",
+        "protect DIR ANN --yes; deleteall DIR --yes; create -p KEY x world:anyone:cdrwa; setAcl DIR ANN,BOB; setAcl KEY ANN,BOB",
         "protect TOP ANN,BOB --yes; access remove DIR jwt:local/bob; deleteall DIR --yes; put KEY x; \
          access add DIR jwt:local/eve:r",
         "protect DIR ANN,BOB --yes; access remove DIR jwt:local/bob; deleteall DIR --yes; create DIR v ANN,BOB; \

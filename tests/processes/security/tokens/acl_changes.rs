@@ -257,23 +257,25 @@ fn shells(server: &Server) -> [(String, i32); 2] {
 }
 
 #[test]
-fn acl_for_the_whole_tree_leaves_quotas_to_the_operators() {
+fn acl_for_the_whole_tree_is_for_operators() {
     let files = AuthFiles::create();
     let server = files.start_server();
     let me = User::new(&files, &server, WITHOUT_TENANT);
     me.run("quorate create -p /a/b");
     for (shell, denied) in shells(&server) {
-        says(&me, &format!("{shell} setAcl -R / jwt:local/me:cdrwa"), 0, &[" /zookeeper\n", " /zookeeper/quota\n"]);
-        let acls = me.run("for path in / /a/b /zookeeper; do quorate getAcl $path; done");
-        assert_eq!(acls, "jwt:local/me:cdrwa\njwt:local/me:cdrwa\nworld:anyone:cdrwa\n");
-        says(&me, &format!("{shell} setAcl -R /zookeeper jwt:local/me:cdrwa"), denied, &[]);
-        me.run("quorate setAcl -R / world:anyone:cdrwa");
+        for top in ["/", "/zookeeper"] {
+            says(&me, &format!("{shell} setAcl -R {top} jwt:local/me:cdrwa"), denied, &[]);
+        }
     }
-    says(&me, "quorate access remove / world:anyone --successor jwt:local/me", 1, &["change:\n  /zookeeper\n"]);
-    assert_eq!(me.run("quorate getAcl /a/b"), "jwt:local/me:cdrwa\n");
-    me.run("quorate protect /; quorate access add / jwt:local/web:r; quorate access remove / jwt:local/web");
+    says(&me, "quorate protect /", 5, &["cluster:admin"]);
+    let acls = "for path in / /a/b /zookeeper; do quorate getAcl $path; done";
+    assert_eq!(me.run(acls), "world:anyone:cdrwa\n".repeat(3));
+
+    let operator = User::new(&files, &server, &format!("{WITHOUT_TENANT},cluster:admin"));
+    operator.run("quorate protect /; quorate access add / jwt:local/web:r; quorate access remove / jwt:local/web");
+    assert_eq!(me.run(acls), "jwt:local/me:cdrwa\nsubtree:protected:\njwt:local/me:cdrwa\nworld:anyone:cdrwa\n");
     let server = start_shop(&files);
-    says(&me.at(&server), "quorate setAcl -R / jwt:local/me:cdrwa", 0, &["  /tenants/shop\n"]);
+    says(&operator.at(&server), "quorate setAcl -R / jwt:local/me:cdrwa", 0, &["  /tenants/shop\n"]);
 }
 
 #[test]

@@ -27,15 +27,16 @@ async fn scopes_of_okta_and_entra_limit_their_tokens() {
     let issuer = Issuer::new(&[]);
     let server = issuer.start_server(&[]);
     let rest = server.rest();
-    for (claims, status) in [
+    for (mut claims, status) in [
         // Okta writes a list, Entra ID a text.
         (json!({"scp": ["znode:read"]}), StatusCode::FORBIDDEN),
         (json!({"scp": "znode:read access_as_user"}), StatusCode::FORBIDDEN),
-        // Names of other services limit nothing.
-        (json!({"scp": ["openid", "profile"]}), StatusCode::CREATED),
-        (json!({"scp": "access_as_user"}), StatusCode::OK),
-        (json!({"scp": ["znode:write"]}), StatusCode::OK),
+        // Names of other services allow nothing.
+        (json!({"scp": ["openid", "profile"]}), StatusCode::FORBIDDEN),
+        (json!({"scp": ["znode:write"]}), StatusCode::CREATED),
+        (json!({"scp": "znode:write access_as_user"}), StatusCode::OK),
     ] {
+        claims["scope"] = Value::Null;
         assert_eq!(write(&rest, &issuer, claims.clone()).await, status, "{claims}");
     }
     request_metrics(&server, &issuer).await;

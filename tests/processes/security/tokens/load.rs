@@ -64,9 +64,7 @@ async fn load_names_only_what_the_caller_may_see() {
     assert!(unlimited.contains(&"/team/hidden-dir/hidden-but-open".to_owned()), "{unlimited:?}");
 
     let shop = top("--subject sam --tenant shop --scope tenant:admin");
-    // The command line reads the ACL of each znode that it has created.
-    let expected = ["/cart", "/jobs", "/jobs*", "/jobs/0000000001", "/jobs/job-0000000000"];
-    assert_eq!(paths(&shop["paths"]), expected, "{shop}");
+    assert_eq!(paths(&shop["paths"]), ["/cart", "/jobs", "/jobs*"], "{shop}");
     assert!(["bob", "dora", "bank", "/tenants"].iter().all(|name| !shop.to_string().contains(name)), "{shop}");
     let fields = ["server_id", "api", "caller", "session_id", "tenant", "watches", "path"];
     let session = format!("{:#x}", session.unwrap().session_id);

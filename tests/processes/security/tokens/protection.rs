@@ -289,7 +289,7 @@ async fn children_of_a_private_znode_are_private_and_exports_keep_protection() {
         ("quorate multi 'create /private/e'", "e"),
         ("quorate lock /private/g --exec -- quorate create /private/g/h", "g/h"),
         (&format!("{put}/private/http/a?parents=true"), "http/a"),
-        ("mkdir files && echo x > files/a && quorate apply files --to /private/files --yes", "files/a"),
+        ("mkdir files && echo x > files/a && quorate apply files --to /private/files", "files/a"),
     ] {
         assert!(!billing.run(&format!("{command} 2>&1")).contains("warning"), "{command}");
         assert_eq!(billing.run(&format!("quorate getAcl /private/{path}")), "jwt:local/billing:cdrwa\n", "{command}");

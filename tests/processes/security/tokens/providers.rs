@@ -160,7 +160,8 @@ impl Provider {
             Kind::Entra => "audience = [\"6731de76-14a6-49ae-97bc-6eba6914391e\"]\n".to_owned(),
             _ => String::new(),
         };
-        format!("[issuer.{name}]\nissuer = {issuer:?}\n{more}")
+        let has_scopes = !matches!(self.kind, Kind::Google | Kind::Kubernetes | Kind::GitHubActions);
+        format!("[issuer.{name}]\nissuer = {issuer:?}\nscope_required = {has_scopes}\n{more}")
     }
 
     /// Signs a token that expires in an hour, or a little later with a newer key. `scope` is requested where the

@@ -91,7 +91,7 @@ async fn operator_asks_about_others_only_where_it_may_read_the_acl() {
         (&owner, "/team --as role:unknown/web", DENIED, "needs the scope cluster:admin"),
     ] {
         let answer = site.run(asker, &format!("quorate access explain {question}"), code);
-        assert!(answer.contains(part) && !answer.contains("test/owner"), "{question}: {answer}");
+        assert!(answer.contains(part) && (*asker == owner || !answer.contains("test/owner")), "{question}: {answer}");
     }
 }
 

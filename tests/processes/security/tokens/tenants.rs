@@ -182,19 +182,14 @@ async fn first_tenant_of_an_ensemble_in_use_changes_no_rights_of_others() {
     }
     assert_eq!(app.run("quorate get /payroll"), "secret");
 
-    // The operator adds the missing line. The token then is in its tenant, and the application goes on.
-    fs::write(&auth_file, &complete).unwrap();
+    // The operator follows the manual. The token then is in its tenant, and the application goes on.
+    fs::write(&auth_file, format!("{complete}tenant_required = false\n")).unwrap();
     wait_for_status(&server.rest(), "/v1/whoami", Some(&alice.token), StatusCode::OK).await;
     assert_eq!(alice.run("quorate ls /"), "");
     assert_eq!(app.run("quorate get /payroll"), "secret");
-    let status = operator.run("quorate status");
-    assert!(status.contains("tenant_claim of issuer local is new"), "{status}");
     client.set("/payroll", "more").await.unwrap();
     assert_eq!(next_data(&mut watch).await, ["more"]);
-    let log = server.log();
-    for text in ["tenant_required", "local/app"] {
-        assert!(log.contains(text), "{text} is missing in {log}");
-    }
+    server.wait_for_log("local/app").await;
 }
 
 #[test]

@@ -52,7 +52,7 @@ impl Rollout {
         let files = [("cert", own.cert), ("key", own.key), ("ca", self.authority.ca())];
         let mut arguments = Vec::from(files.map(|(name, file)| format!("--peer-tls-{name}={}", file.display())));
         arguments.extend([format!("--server-id={id}"), format!("--member={members}")]);
-        arguments.push(format!("--grpc={}", free_address()));
+        arguments.extend(["--grpc".to_owned(), free_address().to_string()]);
         arguments.extend_from_slice(more);
         Server::start_with(ServerOptions { program, arguments, ..ServerOptions::default() })
     }

@@ -178,22 +178,22 @@ async fn commands_end_access_at_once() {
     ] {
         check(MEMBER, json!({"tenant": "shop"}), &format!("quorate {command}"), End::ByCommand).await;
     }
-    for command in ["access remove /a jwt:test/me", "protect /a", "setAcl /a auth::cdrwa"] {
+    for command in ["access remove /a jwt:test/me", "protect /a", "setAcl /a auth::cdrwa --unprotect"] {
         check(MEMBER, json!({"tenant": "shop"}), &format!("quorate --tenant shop {command}"), End::ByAcl).await;
     }
 }
 
 #[tokio::test]
 async fn strict_changes_of_the_auth_file_end_access() {
-    let grant = |lines| format!("{MEMBER}\nscope_required = true\n[[grant]]\nto = 'jwt:test/you'\n{lines}");
+    let grant = |lines| format!("{MEMBER}\n[[grant]]\nto = 'jwt:test/you'\n{lines}");
     let admin = json!({"sub": "you", "tenant": "shop", "scope": "znode:read"});
     let no_grant = "sed -i '/grant/,$d' auth.toml";
-    let staff = json!({"sub": "you", "roles": ["staff"]});
+    let staff = json!({"sub": "you", "roles": ["staff"], "scope": null});
     for (rules, claims, commands) in [
         (String::new(), json!({}), "sed -i '/issuer.test/,$d' auth.toml"),
         (String::new(), json!({}), "echo 'scopes = []' >> auth.toml"),
-        (String::new(), json!({}), "echo 'scope_required = true' >> auth.toml"),
-        (String::new(), staff.clone(), "echo 'roles = []' >> auth.toml"),
+        ("scope_required = false".to_owned(), json!({"scope": null}), "sed -i /scope_required/d auth.toml"),
+        (String::new(), json!({"sub": "you", "roles": ["staff"]}), "echo 'roles = []' >> auth.toml"),
         (MEMBER.to_owned(), json!({}), "sed -i s/false/true/ auth.toml"),
         (grant("scopes = ['znode:read']"), staff.clone(), no_grant),
         (grant("scopes = ['znode:read']\ntenant = 'shop'"), staff, "sed -i s/shop/bank/ auth.toml"),

@@ -54,7 +54,7 @@ fn errors_say_what_to_correct() {
 }
 
 #[test]
-fn only_proven_identities_have_more_scopes_than_anonymous_callers() {
+fn only_grants_give_more_scopes_than_anonymous_callers_have() {
     let dir = AuthDir::new(
         "anonymous = [\"cluster:read\"]\n[[grant]]\nto = \"x509:CN=admin\"\nscopes = [\"cluster:admin\"]\n",
     );
@@ -67,9 +67,9 @@ fn only_proven_identities_have_more_scopes_than_anonymous_callers() {
     let address = ("ip", "127.0.0.1");
     assert_eq!(scopes(&[]), "cluster:read");
     assert_eq!(scopes(&[address, ("digest", "me:hash")]), "cluster:read");
-    assert_eq!(scopes(&[address, ("x509", "CN=me")]), "znode:read znode:write cluster:read");
-    assert_eq!(scopes(&[address, ("sasl", "me")]), "znode:read znode:write cluster:read");
-    assert_eq!(scopes(&[address, ("x509", "CN=admin")]), "znode:read znode:write cluster:read cluster:admin");
+    assert_eq!(scopes(&[address, ("x509", "CN=me")]), "cluster:read");
+    assert_eq!(scopes(&[address, ("sasl", "me")]), "cluster:read");
+    assert_eq!(scopes(&[address, ("x509", "CN=admin")]), "cluster:read cluster:admin");
 }
 
 /// Waits until a condition holds.

@@ -165,7 +165,7 @@ fn roles_and_scopes_are_limited_by_the_issuer() {
     };
     let (identities, scopes) = verified(json!({"roles": ["team-a", "other"], "scope": "znode:write cluster:read"}));
     assert_eq!((identities, scopes.as_str()), (vec!["jwt:test/me".into(), "role:test/team-a".into()], "cluster:read"));
-    assert_eq!(verified(json!({"scope": "openid"})).1, "znode:read");
+    assert_eq!(verified(json!({"scope": "openid"})).1, "");
     assert_eq!(verified(json!({"roles": ["team-b"]})).1, "znode:read cluster:admin");
     let (identities, scopes) = verified(json!({"scope": "super"}));
     assert_eq!((identities, scopes.as_str()), (vec!["jwt:test/me".into(), "super:".into()], "super"));

@@ -99,7 +99,8 @@ impl Fixture {
 /// Writes an auth file with these settings, and returns its path.
 fn write_auth_file(dir: &TempDir, anonymous: &[&str], keys: &str) -> PathBuf {
     let file = dir.path().join("auth.toml");
-    std::fs::write(&file, format!("anonymous = {anonymous:?}\n[issuer.local]\nkeys = {keys:?}\n")).unwrap();
+    let grant = "[[grant]]\nto = 'x509:CN=gateway'\nscopes = ['znode:read', 'znode:write']";
+    std::fs::write(&file, format!("anonymous = {anonymous:?}\n[issuer.local]\nkeys = {keys:?}\n{grant}\n")).unwrap();
     file
 }
 

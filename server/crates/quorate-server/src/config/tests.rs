@@ -262,7 +262,7 @@ fn tokens_allow_non_loopback_addresses_with_tls() {
 }
 
 #[test]
-fn certificates_of_servers_that_connect_are_checked_with_auth_file() {
+fn certificates_of_servers_that_connect_are_checked() {
     let auth = write_file("");
     let auth = ["--auth", auth.path().to_str().unwrap()];
     let member = ["--server-id", "1", "--member", "1=127.0.0.1:0"];
@@ -271,7 +271,7 @@ fn certificates_of_servers_that_connect_are_checked_with_auth_file() {
         let config = resolve(&[&member[..], &tls, more].concat()).unwrap();
         assert_eq!(config.ensemble.unwrap().tls.unwrap().name_check, expected, "{more:?}");
     };
-    check(&[], NameCheck::Dialed);
+    check(&[], NameCheck::Mutual);
     check(&auth, NameCheck::Mutual);
     check(&["--peer-tls-names", "false"], NameCheck::Off);
     check(&[&auth[..], &["--peer-tls-names", "false"]].concat(), NameCheck::Off);

@@ -40,6 +40,7 @@ to = "role:local/shop"
 tenant = "shop"
 [[grant]]
 to = "x509:CN=shop"
+scopes = ["znode:read", "znode:write"]
 tenant = "shop"
 "#;
 

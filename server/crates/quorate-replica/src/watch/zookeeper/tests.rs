@@ -310,7 +310,7 @@ fn restoring_sends_missed_events_and_adds_the_other_watches() {
             persistent: list("p"),
             recursive: list("r"),
         }));
-        assert_eq!(world.operate(1, &anyone(), &op), Some(Ok(Reply::WatchDone)));
+        assert_eq!(world.operate(1, &user("ann"), &op), Some(Ok(Reply::WatchDone)));
         assert_eq!(world.take_lines(), expected, "{letter} {at} since {since}");
         let registered = match (letter, expected.len()) {
             (_, 1) => 0,
@@ -337,7 +337,7 @@ fn restoring_sends_missed_events_and_adds_the_other_watches() {
 }
 
 #[test]
-fn restoring_with_checked_acls_sends_only_readable_events() {
+fn restoring_sends_only_readable_events() {
     let restore = |caller: &Arc<Caller>| {
         let mut world = World::with_default_config();
         world.txn(&[create_with("/s", "", &only("ann")), create("/s/c"), create("/o")]);

@@ -290,7 +290,8 @@ fn trust_stores_for_servers_decide_who_may_connect() {
         format!("{prefix}.keyStore.location=k\n{prefix}.trustStore.location=t\n{prefix}.server.trustStore.location=s\n")
     };
     let lines = format!("{}{}sslQuorum=true\nsecureClientPort=2281\n", stores("ssl"), stores("ssl.quorum"));
-    let config = ConfigDir::with(&format!("{lines}server.1=a:1:2\nserver.2=b:1:2"), Some("1")).resolve(&[]);
+    let config =
+        ConfigDir::with(&format!("{lines}server.1=127.0.0.1:1:2\nserver.2=127.0.0.1:3:4"), Some("1")).resolve(&[]);
     assert!(config.zookeeper.encrypted.unwrap().files.clients.unwrap().ca.path.ends_with("s"));
     let of_peers = config.ensemble.unwrap().tls.unwrap();
     assert!(of_peers.ca.path.ends_with("t") && of_peers.caller_ca.unwrap().path.ends_with("s"));
@@ -309,7 +310,9 @@ fn last_part_of_the_own_line_is_the_port_for_tls() {
         (";;2281", everywhere(2281)),
         (";127.0.0.1:2181;127.0.0.1:2281", local(2281)),
     ] {
-        let lines = format!("ssl.keyStore.location=k\nssl.clientAuth=none\nserver.1=a:1:2{clients}\nserver.2=b:1:2");
+        let lines = format!(
+            "ssl.keyStore.location=k\nssl.clientAuth=none\nserver.1=127.0.0.1:1:2{clients}\nserver.2=127.0.0.1:3:4"
+        );
         let config = ConfigDir::with(&lines, Some("1")).resolve(&[]);
         assert_eq!(config.zookeeper.encrypted.unwrap().address, expected, "{clients}");
     }

@@ -21,6 +21,7 @@ keys = "local.pub"
 tenant_claim = "/tenant"
 [[grant]]
 to = "x509:CN=shop"
+scopes = ["znode:read", "znode:write"]
 tenant = "shop"
 "#;
 
