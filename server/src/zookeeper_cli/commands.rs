@@ -21,7 +21,7 @@ use super::failure::Failure;
 use super::output::Output;
 
 /// All commands of the shell with their arguments, in the order of its help.
-const USAGE: [(&str, &str); 28] = [
+const USAGE: [(&str, &str); 29] = [
     (
         "addWatch",
         "[-m mode] path # optional mode is one of [PERSISTENT, PERSISTENT_RECURSIVE] - default is PERSISTENT_RECURSIVE",
@@ -34,6 +34,7 @@ const USAGE: [(&str, &str); 28] = [
     ("delete", "[-v version] path"),
     ("deleteall", "path [-b batch size]"),
     ("delquota", "[-n|-b|-N|-B] path"),
+    ("exit", ""),
     ("get", "[-s] [-w] [-b] [-x] path"),
     ("getAcl", "[-s] path"),
     ("getAllChildrenNumber", "path"),

@@ -203,7 +203,7 @@ impl Shell {
     async fn execute(&mut self, words: &[String], is_interactive: bool) -> Result<Flow, Failure> {
         let Some((name, arguments)) = words.split_first() else { return Ok(Flow::Continue) };
         match name.as_str() {
-            "quit" => {
+            "quit" | "exit" => {
                 self.close().await;
                 return Ok(Flow::End);
             }

@@ -11,6 +11,7 @@ use quorate_tree::{CONFIG, acl};
 use quorate_types::{Caller, Code, Error, Features, Inspection, LeaderOp, LocalOp, Op, Perms, Restore, Update};
 
 use crate::context::Context;
+use crate::unanswered::Requester;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Operators {
@@ -41,9 +42,12 @@ pub(crate) fn check(op: &Op, caller: &Caller, cx: &Context) -> Result<(), Error>
 
 /// On the leader: checks the caller again, because the server that has received the request may have had an outdated
 /// tree.
-pub(crate) fn check_again(caller: &Caller, cx: &Context) -> Result<(), Error> {
-    let all_know_operators = cx.agreement.zab.common_features().contains(Features::OPERATOR_PASSWORDS);
-    if all_know_operators { check_caller(caller, cx) } else { Ok(()) }
+pub(crate) fn check_again(requester: Requester, caller: &Caller, cx: &Context) -> Result<(), Error> {
+    let knows_operators = |server| cx.agreement.zab.features_of(server).contains(Features::OPERATOR_PASSWORDS);
+    match requester {
+        Requester::Remote { server, .. } if !knows_operators(server) => Ok(()),
+        Requester::Remote { .. } | Requester::Local(..) => check_caller(caller, cx),
+    }
 }
 
 /// As in ZooKeeper, the ACL of `/zookeeper/config` can let others than operators change the members.

@@ -210,7 +210,7 @@ impl Replica {
 
     /// Decides and proposes a write, or holds it until that is possible.
     pub(crate) fn decide(&mut self, requester: Requester, request: Request<Proposal>) {
-        if let Err(error) = self.admit(&request) {
+        if let Err(error) = self.admit(requester, &request) {
             return match error.code() {
                 code if self.may_be_admitted_soon(&request, code) => self.cx.hold(requester, request),
                 // If another server leads by now, it may have opened the session, or bound it to a tenant.
@@ -236,7 +236,7 @@ impl Replica {
         }
     }
 
-    fn admit(&mut self, request: &Request<Proposal>) -> Result<(), Error> {
+    fn admit(&mut self, requester: Requester, request: &Request<Proposal>) -> Result<(), Error> {
         if request.deadline_ms <= self.cx.now_ms() {
             return Err(deadline_passed_before_start());
         }
@@ -249,7 +249,7 @@ impl Replica {
         self.disk_space.admit(&request.op)?;
         let is_reconfiguration = matches!(request.op, Proposal::Reconfigure(_));
         if leads && is_reconfiguration && !operators::may_reconfigure(&request.caller, &self.cx) {
-            operators::check_again(&request.caller, &self.cx)?;
+            operators::check_again(requester, &request.caller, &self.cx)?;
         }
         if let Proposal::Update(update) = &request.op
             && leads

@@ -355,7 +355,7 @@ impl Sessions {
 
     pub(crate) fn list(&self, requester: Requester, query: SessionQuery, caller: &Caller, cx: &mut Context) {
         let page = |()| Reply::SessionPage(Box::new(self.directory.list(query, caller, &self.table, cx)));
-        let response = crate::operators::check_again(caller, cx).map(page);
+        let response = crate::operators::check_again(requester, caller, cx).map(page);
         cx.pipeline.budget.charge_response(&response);
         cx.answer_requester(requester, cx.tree.applied(), response);
     }

@@ -20,7 +20,7 @@ use tokio::time::timeout;
 
 use super::relay::OpenRelays;
 
-/// Maximum time for all questions: three sessions, and a message above the limit.
+/// Maximum time for all questions: four sessions, and a message above the limit.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The beginning of an answer is enough.
@@ -65,10 +65,9 @@ impl RuleCheck {
     }
 
     async fn in_sessions(&self, target: &str, relays: &OpenRelays) -> io::Result<Vec<String>> {
-        let mut requests = vec![failing_write(Acl { perms: 1, scheme: "world".into(), id: "anyone".into() })];
-        requests.extend((!self.has_sasl).then_some(Request::Sasl { token: Some(&[]) }));
+        let write = failing_write(Acl { perms: 1, scheme: "world".into(), id: "anyone".into() });
         // With the shortest timeout: ZooKeeper keeps the session of a client that it has thrown out.
-        let answers = Answers::get(target, 1, &requests, relays).await?;
+        let answers = Answers::get(target, 1, &[write], relays).await?;
         let has_error = |error| answers.replies.iter().any(|(header, _)| header.error == error);
         let is_thrown_out = has_error(LOGIN_REQUIRED) || has_error(Code::AuthFailed.zookeeper());
         let results = match answers.response(OpCode::Multi) {
@@ -77,9 +76,7 @@ impl RuleCheck {
             _ => return Err(io::Error::new(ErrorKind::UnexpectedEof, "it has closed the connection")),
         };
         let has_result = |code: Code| results.contains(&OpResult::Error(code.zookeeper()));
-        // DIGEST-MD5 begins with a challenge, and Kerberos refuses the empty token.
-        let has_sasl = has_error(Code::AuthFailed.zookeeper())
-            || matches!(answers.response(OpCode::Sasl), Some(Response::Token(Some(_))));
+        let has_sasl = !self.has_sasl && has_sasl(target, relays).await?;
         let mut differences: Vec<String> = [
             (
                 has_result(Code::BadVersion) && !self.skips_acls,
@@ -167,6 +164,14 @@ impl Answers {
         let (_, body) = self.replies.iter().find(|(header, _)| header.xid == opcode.number())?;
         Response::decode(opcode, &mut Reader::new(body)).ok()
     }
+}
+
+/// Has a session of its own, because ZooKeeper drops the other replies of a client whose login fails.
+async fn has_sasl(target: &str, relays: &OpenRelays) -> io::Result<bool> {
+    let answers = Answers::get(target, 1, &[Request::Sasl { token: Some(&[]) }], relays).await?;
+    // DIGEST-MD5 begins with a challenge. Kerberos refuses the empty token, and so does `fips-mode`.
+    let is_refused = answers.replies.iter().any(|(header, _)| header.error == Code::AuthFailed.zookeeper());
+    Ok(is_refused || matches!(answers.response(OpCode::Sasl), Some(Response::Token(Some(_)))))
 }
 
 /// Whether ZooKeeper denies a password what an ACL grants to this server's digest of it.

@@ -130,7 +130,9 @@ pub(crate) async fn check_vanishing_waiter(rest: &RestClient, address: &str, hea
 
 #[tokio::test]
 async fn failed_attempts_leave_nothing_behind() {
-    let server = Server::start();
+    // Every caller may list the sessions there, whatever the ACLs are.
+    let arguments = vec!["--insecure".to_owned()];
+    let server = Server::start_with(quorate_tests::harness::ServerOptions { arguments, ..Default::default() });
     check_refusals(&server.rest()).await;
     check_vanishing_waiter(&server.rest(), server.address("http"), "Accept: */*").await;
 }

@@ -10,7 +10,10 @@ use crate::compat::clients::run;
 
 const AUTH_FILE: &str = r#"
 sasl_users = "users.conf"
-grant = [{ to = "sasl:kafka", tenant = "shop" }, { to = "sasl:alice", scopes = ["super"] }]
+grant = [
+    { to = "sasl:kafka", tenant = "shop", scopes = ["znode:read", "znode:write"] },
+    { to = "sasl:alice", scopes = ["super"] },
+]
 "#;
 
 const USERS: &str = r#"Server {

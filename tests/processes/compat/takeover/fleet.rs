@@ -138,6 +138,16 @@ impl Fleet {
         String::from_utf8(stdout).unwrap()
     }
 
+    /// The same at one server, with its operator's password.
+    pub(super) async fn output_for_operator(&self, arguments: &[&str]) -> String {
+        let server = self.quorate.server(1);
+        let mut command = Command::from(quorate_command());
+        command.env("QUORATE_PASSWORD_FILE", server.data_dir().join("operator.password"));
+        let output = command.args(["--server", server.address("grpc")]).args(arguments).output().await.unwrap();
+        assert!(output.status.success(), "{arguments:?}: {output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    }
+
     /// Runs a command that has to fail, and returns its message.
     pub(super) async fn refusal(&self, arguments: &[&str]) -> String {
         let Output { status, stdout, stderr } = self.command(arguments).output().await.unwrap();

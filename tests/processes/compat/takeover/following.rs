@@ -114,7 +114,7 @@ async fn copy_is_exact_and_refusals_say_what_to_do() {
     direct.call(Request::CloseSession).await;
     fleet.wait_until_ready().await;
     assert!(client.exists("/loaded/member").await.unwrap().stat.is_none());
-    let ended = fleet.output(&["events", "--path", "/loaded/member"]).await;
+    let ended = fleet.output_for_operator(&["events", "--path", "/loaded/member"]).await;
     assert!(ended.contains(&format!("session {:#x} was closed or expired by ZooKeeper", direct.id())), "{ended}");
 
     // Following stops at a znode that Quorate cannot store, and continues when it is gone.
@@ -376,7 +376,7 @@ async fn server_with_a_mistyped_relay_is_not_ready() {
 }
 
 #[tokio::test]
-async fn zookeeper_3_9_is_followed_with_tls_and_sasl() {
+async fn newest_zookeeper_is_followed_with_tls_and_sasl() {
     follow_with_tls_and_sasl(None).await;
 }
 
