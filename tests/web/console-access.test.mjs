@@ -40,13 +40,13 @@ async function aclsOf(client, path) {
 }
 
 /** Opens the console for alice. `root` is a super user. */
-async function start(t, znodes, address) {
+async function start(t, znodes, address, scopes = "znode:read,znode:write") {
   const { args, mint } = ownIssuer(t);
   const server = await Server.start(t, { args });
   const root = new Client(server.http, mint("root", "super"));
   await create(root, znodes);
   const page = await openConsole(t, server.http, address);
-  await signIn(page, mint("alice", "znode:read,znode:write"));
+  await signIn(page, mint("alice", scopes));
   async function visit(path, query = "") {
     await page.evaluate((hash) => (location.hash = hash), `#/tree${path}${query}`);
     await page.getByRole("heading", { name: path.split("/").at(-1) || "/", exact: true }).waitFor();
@@ -410,8 +410,8 @@ test("a parent keeps its place in the order if the page cannot tell that the cal
   }
 });
 
-test("an ACL for the whole tree leaves /zookeeper to the operators", async (t) => {
-  const { root, page } = await start(t, { "/a": OPEN }, "#/tree?tab=acl");
+test("an ACL for the whole tree leaves /zookeeper as it is", async (t) => {
+  const { root, page } = await start(t, { "/a": OPEN }, "#/tree?tab=acl", "znode:read,znode:write,cluster:admin");
   await button(page, "Edit").click();
   await page.getByLabel("Scheme").selectOption("auth");
   await page.getByLabel("Give this ACL to all znodes below").check();

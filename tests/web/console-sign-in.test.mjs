@@ -172,7 +172,7 @@ async function startProvider(t, { audience, lifetime = 600, backdating = 0, clai
       : { error: "access_denied", error_description: "not in this team" };
     return provider.interactionFinished(request, response, result);
   });
-  const corp = `[issuer.corp]\nissuer = "${issuer}"\nconsole_client_id = "console"\n${settings}`;
+  const corp = `[issuer.corp]\nissuer = "${issuer}"\nconsole_client_id = "console"\nscope_required = false\n${settings}`;
   const { args, mint } = ownIssuer(t, corp);
   // The provider has to know the console's address, so it answers the server's first request only afterwards.
   let provider = {

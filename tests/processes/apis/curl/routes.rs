@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use http::Method;
-use quorate_tests::harness::{Gateway, RestClient, Server, send_signal, strict, wait};
+use quorate_tests::harness::{Gateway, RestClient, Server, ServerOptions, send_signal, strict, wait};
 use serde_json::{Value, json};
 
 use super::{Shell, children, expect, hold_of, queue_becomes, sessions_become};
@@ -132,7 +132,7 @@ pub(crate) async fn check_vanishing_waiter(rest: &RestClient, address: &str, hea
 async fn failed_attempts_leave_nothing_behind() {
     // Every caller may list the sessions there, whatever the ACLs are.
     let arguments = vec!["--insecure".to_owned()];
-    let server = Server::start_with(quorate_tests::harness::ServerOptions { arguments, ..Default::default() });
+    let server = Server::start_with(ServerOptions { arguments, ..Default::default() });
     check_refusals(&server.rest()).await;
     check_vanishing_waiter(&server.rest(), server.address("http"), "Accept: */*").await;
 }

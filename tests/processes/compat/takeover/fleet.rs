@@ -29,6 +29,8 @@ pub(super) struct Fleet {
     pub(super) installation: Installation,
     pub(super) zookeeper: Vec<ZooKeeper>,
     pub(super) quorate: Ensemble,
+    /// If set, commands go to this server alone, with its operator's password.
+    pub(super) operates_at: Option<u8>,
     version: Option<&'static str>,
     /// Quorate's addresses for ZooKeeper's clients, which stay the same in restarts.
     relay_addresses: Vec<SocketAddr>,
@@ -84,7 +86,7 @@ impl Unfollowed {
         };
         let own_arguments = (1..).zip(relay_addresses.iter().zip(&zookeeper).map(relay)).collect();
         let quorate = Ensemble::start_with(EnsembleOptions { arguments, own_arguments, ..EnsembleOptions::default() });
-        Fleet { installation, zookeeper, quorate, version, relay_addresses, _home: home }
+        Fleet { installation, zookeeper, quorate, operates_at: None, version, relay_addresses, _home: home }
     }
 }
 
@@ -125,8 +127,12 @@ impl Fleet {
 
     /// The program, as a client of all servers.
     pub(super) fn command(&self, arguments: &[&str]) -> Command {
-        let servers: Vec<&str> = self.quorate.ids().map(|id| self.quorate.server(id).address("grpc")).collect();
+        let ids = self.quorate.ids().filter(|id| self.operates_at.is_none_or(|only| only == *id));
+        let servers: Vec<&str> = ids.map(|id| self.quorate.server(id).address("grpc")).collect();
         let mut command = Command::from(quorate_command());
+        if let Some(id) = self.operates_at {
+            command.env("QUORATE_PASSWORD_FILE", self.quorate.server(id).data_dir().join("operator.password"));
+        }
         command.arg("--server").arg(servers.join(",")).args(arguments).kill_on_drop(true);
         command
     }
@@ -136,16 +142,6 @@ impl Fleet {
         let Output { status, stdout, stderr } = self.command(arguments).output().await.unwrap();
         assert!(status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&stderr));
         String::from_utf8(stdout).unwrap()
-    }
-
-    /// The same at one server, with its operator's password.
-    pub(super) async fn output_for_operator(&self, arguments: &[&str]) -> String {
-        let server = self.quorate.server(1);
-        let mut command = Command::from(quorate_command());
-        command.env("QUORATE_PASSWORD_FILE", server.data_dir().join("operator.password"));
-        let output = command.args(["--server", server.address("grpc")]).args(arguments).output().await.unwrap();
-        assert!(output.status.success(), "{arguments:?}: {output:?}");
-        String::from_utf8(output.stdout).unwrap()
     }
 
     /// Runs a command that has to fail, and returns its message.

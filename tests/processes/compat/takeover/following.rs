@@ -114,7 +114,9 @@ async fn copy_is_exact_and_refusals_say_what_to_do() {
     direct.call(Request::CloseSession).await;
     fleet.wait_until_ready().await;
     assert!(client.exists("/loaded/member").await.unwrap().stat.is_none());
-    let ended = fleet.output_for_operator(&["events", "--path", "/loaded/member"]).await;
+    fleet.operates_at = Some(1);
+    let ended = fleet.output(&["events", "--path", "/loaded/member"]).await;
+    fleet.operates_at = None;
     assert!(ended.contains(&format!("session {:#x} was closed or expired by ZooKeeper", direct.id())), "{ended}");
 
     // Following stops at a znode that Quorate cannot store, and continues when it is gone.
@@ -167,6 +169,11 @@ async fn copy_is_exact_and_refusals_say_what_to_do() {
     fleet.takeover(&["--back"]).await;
     let dir = fleet.zookeeper[0].data_dir();
     assert!(fleet.refusal(&["export-zookeeper", dir.to_str().unwrap()]).await.contains("has files"));
+    // Some znodes have ACLs.
+    assert!(
+        fleet.refusal(&["export-zookeeper", dir.join("new").to_str().unwrap()]).await.contains("operator.password")
+    );
+    fleet.operates_at = Some(1);
     let refusal = fleet.refusal(&["export-zookeeper", dir.join("new").to_str().unwrap()]).await;
     assert!(refusal.contains("2 containers and 2 TTL znodes"), "{refusal}");
     fleet.start_zookeeper().await;

@@ -299,7 +299,8 @@ async fn children_of_a_private_znode_are_private_and_exports_keep_protection() {
     let output = billing.run("quorate import template --to /private/f 2>&1");
     assert!(output.contains("is open to all callers, although /private is private"), "{output}");
     let mut team = Team::new(&files, &server, "billing").await;
-    let (path, acl) = ("/tenants/shop/private/zookeeper".into(), Some(vec![OPEN_ACL]));
+    let path = "/tenants/shop/private/zookeeper".into();
+    let acl = Some(vec![OPEN_ACL]);
     let create = Create { opcode: OpCode::Create, path, data: None, acl, flags: create_flags::PERSISTENT, ttl_ms: 0 };
     assert_eq!(call(&mut team.zookeeper, 1, &Request::Create(create)).await, Some(0));
     web.run("for name in named f zookeeper; do quorate get /private/$name; done");
