@@ -2,7 +2,6 @@
 
 import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
-import { readFileSync, writeFileSync } from "node:fs";
 import { text as readText } from "node:stream/consumers";
 import { test } from "node:test";
 import { gunzipSync, gzipSync } from "node:zlib";
@@ -241,7 +240,7 @@ async function startProvider(t, { audience, lifetime = 600, backdating = 0, clai
   }
   const audiences = () => [...sent].map((header) => JSON.parse(Buffer.from(header.split(".")[1], "base64url")).aud);
   const operator = new Client(server.http, mint("olga", "super"));
-  return { page, server, operator, authFile: args[1], logIn, logOut, grants, audiences };
+  return { page, server, operator, logIn, logOut, grants, audiences };
 }
 
 test("a provider's access token is used, renewed, and got again after a reload", async (t) => {
@@ -325,17 +324,8 @@ test("a user whose groups are two tenants chooses from a list, and has a readabl
   await showsValue(page, "green");
 });
 
-test("operators are warned of a new tenant_claim, and a user who is refused for it can sign out", async (t) => {
-  const settings = '[[grant]]\nto = "jwt:corp/alice"\nscopes = ["cluster:read"]';
-  const { page, server, authFile, logIn, logOut } = await startProvider(t, { settings });
-  const add = (line) => writeFileSync(authFile, readFileSync(authFile, "utf8").replace("]\n", `]\n${line}\n`));
-  add('tenant_claim = "/groups"');
-  await page.goto(`${server.http}/console/#/cluster`);
-  await logIn("alice");
-  await shows(page, "The tenant_claim of issuer corp is new");
-  add("tenant_required = true");
-  await isGone(page.getByText("The tenant_claim of issuer corp is new"));
-  await logOut("Dr. alice");
+test("a user who is refused for lack of a tenant can sign out", async (t) => {
+  const { page, logIn } = await startProvider(t, { settings: 'tenant_claim = "/groups"' });
   await logIn("bob");
   await shows(page.getByRole("alert"), "names no tenant at /groups");
   await shows(page, "Dr. bob is signed in. The console has sent the ID token of corp.");

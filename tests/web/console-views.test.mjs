@@ -178,10 +178,11 @@ test("views of children, space and access", async (t) => {
   await signIn(page, token);
   await button(page, "New child").click();
   await page.getByLabel(/^Name/).fill("api-key");
+  await page.getByLabel("Access").selectOption("open");
   await check(page, "create-open", "read and change /billing/api-key");
   await page.keyboard.press("Escape");
   await link(page, "ACL").click();
-  await check(page, "acl-private", "although this znode is private");
+  await check(page, "acl-private", "get this one unless their creator names another");
   await button(page, "Protect it for me").click();
   await check(page, "acl-protect", "The ACL changes in 3 of 3");
   await button(page, "Save").click();

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::{TryStreamExt as _, stream};
 use quorate_client::{Client, CreateMode, Reason, TreeNode};
-use quorate_tests::harness::{Ensemble, WAIT_MAX, outage, wait};
+use quorate_tests::harness::{Ensemble, EnsembleOptions, WAIT_MAX, outage, wait};
 use quorate_tree::CONFIG;
 use quorate_types::Path;
 
@@ -33,7 +33,7 @@ impl Backup {
     }
 
     async fn restore(&self, client: &Client) {
-        let restoring = client.restore(stream::iter(self.pieces.clone()));
+        let restoring = client.restore(stream::iter(self.pieces.clone())).force_cluster();
         wait::on("the restore", restoring.send()).await.unwrap();
     }
 }
@@ -62,9 +62,14 @@ async fn read_tree(client: &Client) -> BTreeMap<String, TreeNode> {
     tree.map_ok(|node| (node.path.clone(), node)).try_collect().await.unwrap()
 }
 
+/// There, every caller may take and restore backups, whatever the ACLs below the root are.
+fn start_in_trusted_network() -> Ensemble {
+    Ensemble::start_with(EnsembleOptions { arguments: vec!["--insecure".to_owned()], ..EnsembleOptions::default() })
+}
+
 #[tokio::test]
 async fn new_ensemble_restores_a_backup_taken_under_load() {
-    let before = Ensemble::start();
+    let before = start_in_trusted_network();
     before.wait_until_serving(&[1, 2, 3]).await;
     let writer = client(&before, &[1, 2, 3]);
     writer.create("/kinds/container", "c").mode(CreateMode::Container).parents().await.unwrap();
@@ -85,7 +90,7 @@ async fn new_ensemble_restores_a_backup_taken_under_load() {
     drop((session, writer, at_third, before));
 
     // The old ensemble is deleted. The new ensemble already has clients that write.
-    let new = Ensemble::start();
+    let new = start_in_trusted_network();
     let leader = new.leader().await;
     new.wait_until_serving(&[1, 2, 3]).await;
     let restorer = client(&new, &new.others(leader));

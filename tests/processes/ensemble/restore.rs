@@ -168,14 +168,15 @@ async fn backup_with_another_label_needs_force_cluster() {
     let [a, b, unlabelled] = ensembles.each_ref().map(|ensemble| client(ensemble, &[1, 2, 3]));
     a.create("/of-a", "x").await.unwrap();
     b.create("/of-b", "x").await.unwrap();
-    unlabelled.create("/of-none", "x").await.unwrap();
     let pieces = take_backup(&a).await;
     let refused = b.restore(stream::iter(pieces.clone())).await.unwrap_err();
     assert!(refused.message().contains("another backup_label"), "{refused}");
     assert!(exists(&b, "/of-b").await);
     a.restore(stream::iter(pieces.clone())).await.unwrap();
-    a.restore(stream::iter(take_backup(&unlabelled).await)).await.unwrap();
+    // Without data, the founding ids do not count either.
     unlabelled.restore(stream::iter(pieces.clone())).await.unwrap();
+    a.delete("/of-a").await.unwrap();
+    a.restore(stream::iter(take_backup(&unlabelled).await)).await.unwrap();
     b.restore(stream::iter(pieces)).force_cluster().await.unwrap();
     assert!(exists(&b, "/of-a").await);
 }
