@@ -167,11 +167,10 @@ async fn backup_with_another_label_needs_force_cluster() {
     let ensembles = ["a", "b", ""].map(start);
     let [a, b, unlabelled] = ensembles.each_ref().map(|ensemble| client(ensemble, &[1, 2, 3]));
     a.create("/of-a", "x").await.unwrap();
-    b.create("/of-b", "x").await.unwrap();
     let pieces = take_backup(&a).await;
     let refused = b.restore(stream::iter(pieces.clone())).await.unwrap_err();
     assert!(refused.message().contains("another backup_label"), "{refused}");
-    assert!(exists(&b, "/of-b").await);
+    assert!(!exists(&b, "/of-a").await);
     a.restore(stream::iter(pieces.clone())).await.unwrap();
     // Without data, the founding ids do not count either.
     unlabelled.restore(stream::iter(pieces.clone())).await.unwrap();

@@ -106,6 +106,9 @@ async fn backup_of_an_ensemble_that_was_founded_separately_is_refused() {
     let mut backups = Vec::new();
     for ensemble in [&staging, &production] {
         ensemble.wait_until_serving(&[1, 2, 3]).await;
+        let data_dir = ensemble.server(1).data_dir();
+        let dump = || String::from_utf8(shell(&data_dir, "quorate log dump . 2>&1").output().unwrap().stdout).unwrap();
+        wait::until_blocking("the founding id", || dump().contains("founding 0x"));
         ensemble.wait_until_converged().await;
     }
     let [staging, production] = [&staging, &production].map(|ensemble| client(ensemble.server(1)));
