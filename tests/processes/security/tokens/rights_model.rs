@@ -241,7 +241,10 @@ async fn nobody_has_a_scope_that_nobody_has_named() {
                 let scopes = caller.scopes_at(&site, place).await;
                 let context = format!("{caller:?} has {scopes:?} in {place:?} with {file:?}");
                 assert!(!file.ignores(&caller) || scopes.is_subset(&file.anonymous), "{context}");
-                for removed in caller.asked.iter().flatten().filter(|_| !file.admits_all_accounts()) {
+                if file.admits_all_accounts() {
+                    continue;
+                }
+                for removed in caller.asked.iter().flatten() {
                     let asked = caller.asked.as_ref().map(|asked| asked - &Names::from([*removed]));
                     let fewer = Caller { asked, ..caller.clone() }.scopes_at(&site, place).await;
                     assert!(fewer.is_subset(&scopes), "{context}, and {fewer:?} without {removed}");

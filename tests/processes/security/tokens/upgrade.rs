@@ -131,7 +131,9 @@ impl Load {
     /// Panics if a request has failed.
     fn stop(self) {
         self.stop.cancel();
-        self.threads.into_iter().for_each(|thread| thread.join().unwrap());
+        for thread in self.threads {
+            thread.join().unwrap();
+        }
     }
 }
 
