@@ -1,4 +1,4 @@
-//! `quorate serve --temporary` leaves nothing behind, however its test ends.
+//! `quorate serve --temporary` obeys its test, and leaves nothing behind, however that ends.
 
 use std::fs;
 use std::os::unix::process::CommandExt as _;
@@ -32,6 +32,17 @@ fn nothing_stays_after_a_killed_test() {
     }
     let refused = run_to_end(program(&["serve", "--temporary", "--data-dir", "data"]), b"");
     assert!(refused.code == 2 && refused.stderr.contains("cannot be used with"), "{refused:?}");
+}
+
+/// The libraries' helpers for tests rely on it to end all sessions.
+#[test]
+fn every_caller_is_an_operator() {
+    let mut server = RunningCommand::start(&mut program(&["serve", "--temporary", "--print-addresses", "json"]));
+    let addresses: Value = serde_json::from_str(&server.next_line()).unwrap();
+    for command in [&["create", "/private", "x", "ip:192.0.2.1:cdrwa"][..], &["sessions"]] {
+        let output = run_to_end(program(&[&["--server", addresses["grpc"].as_str().unwrap()], command].concat()), b"");
+        assert_eq!(output.code, 0, "{output:?}");
+    }
 }
 
 /// Otherwise that thread could report their removal as an error.

@@ -15,7 +15,7 @@ use crate::unanswered::Requester;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Operators {
-    /// The callers with the scopes. For a server with an auth file, or in a trusted network.
+    /// The callers with the scopes. For a server with an auth file, in a trusted network, or in a test.
     #[default]
     ByScope,
     /// Only those of them whom no ACL restricts.

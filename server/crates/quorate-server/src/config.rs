@@ -114,8 +114,8 @@ pub struct Config {
     /// The HTTP and gRPC APIs may listen on non-loopback addresses: clients are authenticated, or the operator has set
     /// `insecure`.
     pub allow_remote: bool,
-    /// The operator has declared the network as trusted, with `insecure` or a `zoo.cfg`.
-    pub trusts_network: bool,
+    /// Whether callers are operators despite the ACLs: the network is declared as trusted, or the data is a test's.
+    pub trusts_callers: bool,
     /// Origins whose pages may call the HTTP API and gRPC-Web.
     pub cors_origins: Vec<String>,
     /// Host names, besides localhost, by which unauthenticated clients may call the HTTP API.
@@ -338,7 +338,7 @@ impl Settings {
             port_fallback,
             warnings,
             allow_remote,
-            trusts_network,
+            trusts_callers: trusts_network || self.temporary,
             tls,
             auth: self.auth,
             requires_credentials,

@@ -19,7 +19,7 @@ pub(super) fn load(config: &Config) -> Result<Authenticator, StartError> {
 }
 
 pub(super) fn operators(config: &Config) -> Operators {
-    if config.auth.is_some() || config.trusts_network {
+    if config.auth.is_some() || config.trusts_callers {
         return Operators::ByScope;
     }
     Operators::Unrestricted { password_file: quote_absolute(&operator_password::path_in(&config.data_dir)) }
