@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
+use std::time::Duration;
 
 use futures_util::stream;
 use http::{Method, StatusCode};
@@ -65,6 +66,25 @@ async fn caller_whom_an_acl_restricts_needs_the_password_at_each_server() {
     let mut shell = shell(file.parent().unwrap(), &command);
     let output = shell.env("QUORATE_SERVER", ensemble.server(2).address("grpc")).output().unwrap();
     assert!(output.status.success(), "{output:?}");
+}
+
+#[tokio::test]
+async fn leader_refuses_what_a_follower_with_an_outdated_tree_has_admitted() {
+    let ensemble = Ensemble::start();
+    ensemble.wait_until_serving(&[1, 2, 3]).await;
+    let leader = ensemble.leader().await;
+    let follower = ensemble.others(leader)[0];
+    let outsider = client(ensemble.server(follower));
+    assert!(is_operator(&outsider).await);
+    ensemble.network().slow_down(leader, follower, Duration::from_secs(2));
+    let owner = client(ensemble.server(leader)).with_password("owner", "own");
+    owner.create("/secret", "x").acl(acl("auth::cdrwa")).await.unwrap();
+    let http = ensemble.server(follower).rest();
+    let json = [("content-type", "application/json")];
+    let removal = http.send(Method::POST, "/v1/cluster/members", &json, format!(r#"{{"remove":[{follower}]}}"#));
+    let (may_list, removal) = tokio::join!(is_operator(&outsider), removal);
+    assert!(!may_list);
+    assert_eq!(removal.unwrap().status, StatusCode::FORBIDDEN);
 }
 
 #[tokio::test]

@@ -2,7 +2,9 @@
 
 use std::process::Stdio;
 
-use quorate_tests::harness::{Server, quorate_command, wait};
+use quorate_tests::harness::{
+    Ensemble, EnsembleOptions, Server, ServerOptions, quorate_command, released_binary, wait,
+};
 use tokio::process::Command;
 
 use super::realm::{Realm, assert_contains, wait_for_line};
@@ -22,12 +24,16 @@ const USERS: &str = r#"Server {
 };"#;
 
 fn start(realm: &Realm, auth_file: &str) -> Server {
+    Server::start_with(options(realm, auth_file))
+}
+
+fn options(realm: &Realm, auth_file: &str) -> ServerOptions {
     realm.write("users.conf", USERS);
     let mut options =
         realm.options(&["kerberos.removeHostFromPrincipal=true", "kerberos.removeRealmFromPrincipal=true"]);
     let files = [realm.write("auth.toml", auth_file), realm.path("audit.log")];
     options.arguments.extend(["--auth", &files[0], "--audit-log", &files[1], "--audit-writes"].map(str::to_owned));
-    Server::start_with(options)
+    options
 }
 
 #[tokio::test]
@@ -82,7 +88,7 @@ async fn principal_without_a_grant_has_the_scopes_of_anonymous_callers() {
 #[tokio::test]
 async fn connection_ends_when_its_login_would_fail() {
     let Some(realm) = Realm::enter().await else { return };
-    let auth_file = AUTH_FILE.replace(r#"tenant = "shop""#, r#"scopes = ["znode:read"]"#);
+    let auth_file = AUTH_FILE.replace(r#"tenant = "shop", "#, "");
     for (section, file, from, to, reason) in [
         ("Client", "auth.toml", "sasl:kafka", "sasl:other", "has withdrawn scopes"),
         ("Client", "users.conf", "Krb5LoginModule", "OtherLoginModule", "was removed"),
@@ -102,4 +108,34 @@ async fn connection_ends_when_its_login_would_fail() {
         drop(server);
         std::fs::remove_file(realm.path("audit.log")).unwrap();
     }
+}
+
+/// Follows the step in the changelog.
+#[tokio::test]
+#[ignore = "needs the released program: tests/run --long updates"]
+async fn upgrade_keeps_the_rights_of_a_principal_with_a_grant() {
+    let Some(realm) = Realm::enter().await else { return };
+    let grant = |user: &str, scopes: &str| format!("[[grant]]\nto = 'sasl:{user}'\nscopes = {scopes}\n");
+    let grants = ["kafka", "bob@CORP.COM"].map(|user| grant(user, "['cluster:read']"));
+    let before = format!("sasl_users = 'users.conf'\n{}", grants.concat());
+    let ServerOptions { mut arguments, environment, .. } = options(&realm, &before);
+    // Servers cannot share an audit log.
+    arguments.truncate(arguments.iter().position(|argument| argument == "--audit-log").unwrap());
+    let program = Some(released_binary("bc24766b"));
+    let mut ensemble = Ensemble::start_with(EnsembleOptions { program, arguments, environment, ..Default::default() });
+    let create = async |server: &Server, section: &str| {
+        let ready = async || server.rest().get("/readyz").await.unwrap().status.is_success();
+        wait::until("the server to be ready", ready).await;
+        realm.zkcli(server.address("zookeeper"), &[&format!("sasl.clientconfig={section}")], "create -s /by-").await
+    };
+    assert_contains(&create(ensemble.server(1), "OtherRealm").await, &["Created"]);
+    realm.write("auth.toml", &(before + &grant("kafka", "['znode:read', 'znode:write']")));
+    for upgraded in 1..=3 {
+        ensemble.update(upgraded);
+        for id in 1..=3 {
+            assert_contains(&create(ensemble.server(id), "Client").await, &["Created"]);
+            assert_contains(&create(ensemble.server(id), "Password").await, &["Created"]);
+        }
+    }
+    assert_contains(&create(ensemble.server(1), "OtherRealm").await, &["Insufficient permission"]);
 }

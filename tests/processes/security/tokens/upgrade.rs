@@ -292,3 +292,24 @@ async fn scripts_that_restore_go_on() {
     let refused = rollout.run(0, &format!("{as_operator}; {protect}; ! old restore open --yes"));
     assert!(refused.contains("--allow-wider-access"), "{refused}");
 }
+
+#[tokio::test]
+#[ignore = "needs the released program: tests/run --long updates"]
+async fn check_names_the_keys_to_remove_from_a_zoo_cfg() {
+    let keys = ["ssl.truststore.location", "ssl.quorum.client.keyStore.location"];
+    let mut rollout = Rollout::start("", |authority| {
+        let file = authority.dir().join("zoo.cfg");
+        fs::write(&file, format!("dataDir=data\nclientPort=2181\n{}=a\n{}=b\n", keys[0], keys[1])).unwrap();
+        flags([("config", &file)]).to_vec()
+    })
+    .await;
+    let mut load = Load::default();
+    load.add(Client::builder().addresses(rollout.addresses()).request_timeout(WAIT_MAX)).await;
+    for key in keys {
+        let refusal = rollout.run(0, "! quorate serve --check --config zoo.cfg");
+        assert!(refusal.contains(key), "{refusal}");
+        rollout.run(0, &format!("sed -i '/^{key}=/d' zoo.cfg"));
+    }
+    rollout.upgrade(async |rollout, index| drop(rollout.run(index, "old sessions"))).await;
+    load.stop();
+}
