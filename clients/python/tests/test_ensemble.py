@@ -201,7 +201,8 @@ def test_instance_is_registered_in_another_session(client):
 
 def test_instance_waits_until_an_unreadable_znode_is_deleted(client):
     path = "/hidden/search/host-7"
-    client.create(path, parents=True, acl=[AclEntry(Permission.ALL ^ Permission.READ, "world", "anyone")])
+    client.create("/hidden/search", parents=True)
+    client.create(path, acl=[AclEntry(Permission.ALL ^ Permission.READ, "world", "anyone")])
     threading.Timer(0.3, client.delete, [path]).start()
     with client.services("/hidden").register("search", "host-7"):
         assert client.exists(path).ephemeral_owner

@@ -116,6 +116,7 @@ def mint(key, seconds):
 
     now = int(time.time())
     claims = {"iss": "local", "aud": "quorate", "sub": "me", "iat": now - 60, "exp": now - 30 + seconds}
+    claims["scope"] = "znode:read znode:write"
     signed = b".".join(encode(json.dumps(part).encode()) for part in ({"alg": "RS256"}, claims))
     return signed + b"." + encode(subprocess.check_output(["openssl", "dgst", "-sha256", "-sign", key], input=signed))
 

@@ -110,6 +110,7 @@ public final class Program {
     equal(member.getOwnTenant().getName(), "shop");
     tenants.revokeTenantTokens("shop", null);
     tenants.revokeTokens(new SubjectRevocation().subject("local/bob"));
+    equal(tenants.listRevocations(null).getRevocations().get(0).getSubject(), "local/bob");
     tenants.deleteTenant("shop");
   }
 
@@ -134,7 +135,7 @@ public final class Program {
     equal(cluster.getClusterEvents(null, null, null).getSources().size(), 3);
     var backup = cluster.getSnapshot(null, null);
     backup.deleteOnExit();
-    cluster.restoreSnapshot(backup, null, null, null);
+    cluster.restoreSnapshot(backup, null, null, null, null);
     var leader = cluster.getCluster().getLeaderId();
     equal(cluster.transferLeadership(null).getLeaderId().equals(leader), false);
   }

@@ -71,6 +71,7 @@ def tenant(client: q.ApiClient, member: q.ApiClient) -> None:
     assert q.TenantsApi(member).get_own_tenant().name == "shop"
     tenants.revoke_tenant_tokens("shop")
     tenants.revoke_tokens(q.SubjectRevocation(subject="local/bob"))
+    assert tenants.list_revocations().revocations[0].subject == "local/bob"
     tenants.delete_tenant("shop")
 
 

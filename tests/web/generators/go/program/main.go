@@ -97,7 +97,8 @@ func tenant(ctx, member context.Context, tenants *q.TenantsAPIService) {
 	equal(len(must(tenants.ListTenants(ctx).Execute()).Tenants), 1)
 	equal(must(tenants.GetOwnTenant(member).Execute()).Name, "shop")
 	done(tenants.RevokeTenantTokens(ctx, "shop").Execute())
-	done(tenants.RevokeTokens(ctx).SubjectRevocation(q.SubjectRevocation{Subject: "local/bob"}).Execute())
+	done(tenants.RevokeTokens(ctx).SubjectRevocation(q.SubjectRevocation{Subject: q.PtrString("local/bob")}).Execute())
+	equal(must(tenants.ListRevocations(ctx).Execute()).Revocations[0].GetSubject(), "local/bob")
 	done(tenants.DeleteTenant(ctx, "shop").Execute())
 }
 

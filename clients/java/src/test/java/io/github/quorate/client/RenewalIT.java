@@ -42,8 +42,8 @@ class RenewalIT {
   private static String mint(KeyPair key, int seconds) throws Exception {
     long now = Instant.now().getEpochSecond() - LEEWAY_SECONDS;
     String claims =
-        "{'iss':'local','aud':'quorate','sub':'alice','iat':%d,'exp':%d}"
-            .formatted(now, now + seconds)
+        "{'iss':'local','aud':'quorate','sub':'alice','scope':'%s','iat':%d,'exp':%d}"
+            .formatted("znode:read znode:write", now, now + seconds)
             .replace('\'', '"');
     String text =
         encode("{\"alg\":\"EdDSA\"}".getBytes(UTF_8)) + "." + encode(claims.getBytes(UTF_8));
