@@ -74,6 +74,13 @@ def test_backup_service_uses_the_password_unless_it_has_other_credentials(debian
     assert len(list((tmp_path / "backups").iterdir())) == 1
 
 
+def test_backup_service_sends_no_password_that_it_does_not_need(debian: Image, tmp_path: Path) -> None:
+    """The command would refuse to send one to this address without TLS."""
+    server = start_service(debian, tmp_path / "data")
+    server.wait_for(" serves")
+    server.run("env", "QUORATE_SERVER=localhost:1,0.0.0.0:7181", *read_service(debian, "quorate-backup")[1])
+
+
 def test_backup_service_works_without_the_password(debian: Image, tmp_path: Path) -> None:
     """A server with an auth file, or with another data directory, has none there."""
     server = start_service(debian, tmp_path / "data")
