@@ -8,7 +8,9 @@ use futures_util::stream;
 use http::{Method, StatusCode};
 use quorate_client::recipes::Lock;
 use quorate_client::{Acl, Client, Error, Reason};
-use quorate_tests::harness::{CertificateAuthority, Ensemble, Server, ServerOptions, WAIT_MAX, free_address, wait};
+use quorate_tests::harness::{
+    CertificateAuthority, Ensemble, EnsembleOptions, Server, ServerOptions, WAIT_MAX, free_address, wait,
+};
 
 use super::tokens::shell;
 use crate::ensemble::restore::take_backup;
@@ -85,6 +87,19 @@ async fn leader_refuses_what_a_follower_with_an_outdated_tree_has_admitted() {
     let (may_list, removal) = tokio::join!(is_operator(&outsider), removal);
     assert!(!may_list);
     assert_eq!(removal.unwrap().status, StatusCode::FORBIDDEN);
+}
+
+/// As while the servers get an auth file, or `insecure`, one after another.
+#[tokio::test]
+async fn follower_with_other_settings_decides_who_is_an_operator_there() {
+    let own_arguments = [(3, vec!["--insecure".to_owned()])].into();
+    let ensemble = Ensemble::start_with(EnsembleOptions { own_arguments, ..EnsembleOptions::default() });
+    ensemble.wait_until_serving(&[1, 2, 3]).await;
+    let at_leader = client(ensemble.server(1));
+    wait::until("server 1 to lead", async || at_leader.transfer_leadership().to(1).await).await;
+    at_leader.with_password("owner", "own").create("/secret", "x").acl(acl("auth::cdrwa")).await.unwrap();
+    assert!(!is_operator(&at_leader).await);
+    assert!(is_operator(&client(ensemble.server(3))).await);
 }
 
 #[tokio::test]

@@ -41,11 +41,11 @@ pub(crate) fn check(op: &Op, caller: &Caller, cx: &Context) -> Result<(), Error>
 }
 
 /// On the leader: checks the caller again, because the server that has received the request may have had an outdated
-/// tree.
+/// tree. A server that knows its operators by their scopes needs no tree for that.
 pub(crate) fn check_again(requester: Requester, caller: &Caller, cx: &Context) -> Result<(), Error> {
-    let knows_operators = |server| cx.agreement.zab.features_of(server).contains(Features::OPERATOR_PASSWORDS);
+    let asks_acls = |server| cx.agreement.zab.features_of(server).contains(Features::OPERATORS_BY_ACLS);
     match requester {
-        Requester::Remote { server, .. } if !knows_operators(server) => Ok(()),
+        Requester::Remote { server, .. } if !asks_acls(server) => Ok(()),
         Requester::Remote { .. } | Requester::Local(..) => check_caller(caller, cx),
     }
 }

@@ -4,7 +4,7 @@
 //! only after every server that it concerns has announced support for it. Each such change has one bit here. A server
 //! announces its bits in the hello of every connection to another server. The first release announces none.
 //!
-//! [`Features::QUOTA_ENFORCEMENT`] is no protocol change: it reports a setting of the server.
+//! [`Features::QUOTA_ENFORCEMENT`] and [`Features::OPERATORS_BY_ACLS`] are no protocol changes: they report settings.
 
 bitflags::bitflags! {
     /// A set of features. Read it with `from_bits_retain`, because it may contain bits that only later releases define.
@@ -101,8 +101,8 @@ bitflags::bitflags! {
         /// A leader accepts a [`crate::TenantChange::Revoke`] with the time of a token.
         const DATED_REVOCATIONS = 1 << 28;
 
-        /// A learner knows the operator's password, so it forwards the requests of an operator as the super user's.
-        const OPERATOR_PASSWORDS = 1 << 29;
+        /// The server takes only callers whom no ACL restricts for operators.
+        const OPERATORS_BY_ACLS = 1 << 29;
     }
 }
 
@@ -110,5 +110,6 @@ impl Features {
     pub const NONE: Features = Features::empty();
 
     /// All changes of the protocol that this release supports.
-    pub const ALL: Features = Features::all().difference(Features::QUOTA_ENFORCEMENT);
+    pub const ALL: Features =
+        Features::all().difference(Features::QUOTA_ENFORCEMENT.union(Features::OPERATORS_BY_ACLS));
 }

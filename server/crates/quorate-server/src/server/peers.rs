@@ -10,6 +10,7 @@ use quorate_peers::relocation::{Listeners, Relocation};
 use quorate_peers::tls::Tls;
 use quorate_peers::{Identity, NameCheck, Peers, server_lines};
 use quorate_replica::Replica;
+use quorate_replica::operators::Operators;
 use quorate_runtime::handles::Handles;
 use quorate_storage::{RealDisk, SnapshotDir};
 use quorate_types::Features;
@@ -17,7 +18,7 @@ use tokio::net::TcpSocket;
 
 use super::tasks::Tasks;
 use super::zookeeper::ZooKeeperListeners;
-use super::{StartError, peer_address, ports, recorded_addresses};
+use super::{StartError, auth, peer_address, ports, recorded_addresses};
 use crate::config::{Config, Ensemble};
 
 /// Name of the socket in errors.
@@ -81,9 +82,17 @@ fn transport_config(config: &Config, ensemble: &Ensemble, replica: &Replica, tas
         last_members: recorded.members,
         last_addresses: recorded.names,
         last_features: recorded.features,
-        features: if config.enforce_quotas { Features::ALL | Features::QUOTA_ENFORCEMENT } else { Features::ALL },
+        features: features(config),
         ..quorate_peers::Config::new(addresses)
     }
+}
+
+/// What this server announces to the others.
+fn features(config: &Config) -> Features {
+    let mut features = Features::ALL;
+    features.set(Features::QUOTA_ENFORCEMENT, config.enforce_quotas);
+    features.set(Features::OPERATORS_BY_ACLS, auth::operators(config) != Operators::ByScope);
+    features
 }
 
 /// Returns what moves the APIs when `reconfig` changes their addresses; `None` for a standalone server.
