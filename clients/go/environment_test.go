@@ -77,6 +77,22 @@ func TestErrorsNameTheVariable(t *testing.T) {
 	}
 }
 
+func TestFileWithAZeroByteIsRefused(t *testing.T) {
+	wide := strings.Join(strings.Split("me:secret", ""), "\x00")
+	// UTF-16LE and UTF-16BE without a byte order mark, UTF-8, and UTF-16LE with a mark.
+	for _, text := range []string{wide + "\x00", "\x00" + wide, "me:secret\x00", "\xff\xfe" + wide + "\x00\x00\x00"} {
+		for _, name := range []string{"CA", "PASSWORD_FILE", "TOKEN_FILE"} {
+			setVariables(t, name, fileWith(t, text))
+			_, err := quorate.FromEnv()
+			if err == nil || !strings.Contains(err.Error(), "save the file as UTF-8") {
+				t.Errorf("%s with %q: %v", name, text, err)
+			} else if strings.Contains(strings.ReplaceAll(err.Error(), "\x00", ""), "secret") {
+				t.Errorf("%s with %q shows the content: %v", name, text, err)
+			}
+		}
+	}
+}
+
 func TestTLSAndTokenFromEnv(t *testing.T) {
 	s := startSecureServer(t)
 	token := s.mint(t)
@@ -87,7 +103,7 @@ func TestTLSAndTokenFromEnv(t *testing.T) {
 		"CERT", s.file("cert.pem"), "KEY", s.file("key.pem"), "TOKEN", token)
 	check(t, fromEnv(t, quorate.Config{Addresses: []string{address}}).Sync(t.Context()))
 	t.Setenv("QUORATE_TOKEN", "wrong")
-	for _, text := range []string{"\ufeff" + token, "\xff\xfe" + wide + "\x00", "\xfe\xff\x00" + wide, wide + "\x00"} {
+	for _, text := range []string{"\ufeff" + token, "\xff\xfe" + wide + "\x00", "\xfe\xff\x00" + wide} {
 		t.Setenv("QUORATE_TOKEN_FILE", fileWith(t, text))
 		check(t, fromEnv(t, quorate.Config{}).Sync(t.Context()))
 	}

@@ -3,38 +3,35 @@
 package quorate
 
 import (
+	"bytes"
 	"context"
-	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"os"
-	"strings"
-	"unicode/utf16"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // textBytesMax keeps a wrong file from filling the memory. A system's bundle of CA certificates is much smaller.
 const textBytesMax = 16 << 20
 
-// readText reads a file in UTF-8 or UTF-16, with or without a byte order mark, as programs on Windows save it.
+// readText reads a file in UTF-8, or in the encoding of its byte order mark: programs on Windows also save UTF-16.
 func readText(path string) (string, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return "", err
 	}
 	defer file.Close()
-	data, err := io.ReadAll(io.LimitReader(file, textBytesMax))
-	text := string(data)
-	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-		// Without a mark, the zero byte in the first character shows UTF-16.
-		if len(data) >= 2 && (order.Uint16(data) == 0xfeff || order.Uint16(data) < 0x80) {
-			units := make([]uint16, len(data)/2)
-			for i := range units {
-				units[i] = order.Uint16(data[2*i:])
-			}
-			text = string(utf16.Decode(units))
-		}
+	data, err := io.ReadAll(transform.NewReader(io.LimitReader(file, textBytesMax), unicode.BOMOverride(transform.Nop)))
+	if err != nil {
+		return "", err
 	}
-	return strings.TrimPrefix(text, "\ufeff"), err
+	if bytes.Contains(data, []byte{0}) {
+		return "", errors.New("it contains a zero byte: save the file as UTF-8")
+	}
+	return string(data), nil
 }
 
 // withoutPath is for files with secrets, because the secret itself may stand in the place of the path.

@@ -1,10 +1,14 @@
 // Text in files that people save. On Windows, they can begin with a byte order mark, or be in UTF-16.
 
-/** Returns the text without the mark. Without a mark, the zero byte in the first character shows UTF-16. */
-export function decodeText(bytes: Uint8Array): string {
+/** Returns the text without its byte order mark. Without a mark, it is UTF-8. `label` is what errors call the file. */
+export function decodeText(bytes: Uint8Array, label = "it"): string {
   const [first, second] = bytes;
-  const encoding = first === 0xff || second === 0 ? "utf-16le" : first === 0xfe || first === 0 ? "utf-16be" : "utf-8";
-  return new TextDecoder(encoding).decode(bytes);
+  let encoding = "utf-8";
+  if (first === 0xff && second === 0xfe) encoding = "utf-16le";
+  if (first === 0xfe && second === 0xff) encoding = "utf-16be";
+  const text = new TextDecoder(encoding).decode(bytes);
+  if (text.includes("\0")) throw new Error(`${label} contains a zero byte: save the file as UTF-8`);
+  return text;
 }
 
 /** Returns the message of an error without the path of its file: people mistake a secret for the path to one. */

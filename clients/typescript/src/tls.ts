@@ -27,7 +27,8 @@ export async function readTlsOptions({ ca, cert, key }: TlsOptions): Promise<Sec
 }
 
 async function readPem(source: string | undefined): Promise<string | undefined> {
-  return source === undefined || source.includes("-----BEGIN ") ? source : decodeText(await readFile(source));
+  if (source === undefined || source.includes("-----BEGIN ")) return source;
+  return decodeText(await readFile(source), source);
 }
 
 const UNKNOWN_AUTHORITY = "the server's certificate is signed by an unknown authority: set `tls.ca`";

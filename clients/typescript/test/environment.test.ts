@@ -7,6 +7,7 @@ import { inspect } from "node:util";
 
 import { withEnvironment } from "../src/environment.js";
 import { Client, tokenFile } from "../src/node.js";
+import { readTlsOptions } from "../src/tls.js";
 import { scratch, setEnvironment } from "./servers.js";
 
 test("options win over variables, a password over a token file, and that over a token", async (t) => {
@@ -40,15 +41,28 @@ test("an error names the variable, and shows no secret", async (t) => {
   }
 });
 
+test("a file with a zero byte is refused, and its content is not shown", async (t) => {
+  const file = join(scratch(t), "file");
+  setEnvironment(t, { QUORATE_PASSWORD_FILE: file });
+  const wide = (text: string) => Buffer.from(text, "utf16le");
+  const isRefusal = (error: Error) =>
+    error.message.includes("save the file as UTF-8") && !inspect(error).replaceAll("\0", "").includes("hunter2");
+  for (const bytes of [wide("me:hunter2"), wide("me:hunter2").swap16(), "me:hunter2\0", wide("\ufeffme:hunter2\0")]) {
+    await writeFile(file, bytes);
+    assert.throws(() => withEnvironment({}), isRefusal);
+    await assert.rejects(async () => tokenFile(file)(), isRefusal);
+    await assert.rejects(readTlsOptions({ key: file }), isRefusal);
+  }
+});
+
 test("a token file can come from Windows, or be a pipe", async (t) => {
   const file = join(scratch(t), "file");
-  for (const text of ["abc\r\n", "\ufeffabc\r\n"]) {
-    for (const bytes of [Buffer.from(text), Buffer.from(text, "utf16le"), Buffer.from(text, "utf16le").swap16()]) {
-      await writeFile(file, bytes);
-      assert.equal(await tokenFile(file)(), "abc");
-    }
+  const text = "\ufeffabc\r\n";
+  for (const bytes of ["abc\r\n", text, Buffer.from(text, "utf16le"), Buffer.from(text, "utf16le").swap16()]) {
+    await writeFile(file, bytes);
+    assert.equal(await tokenFile(file)(), "abc");
   }
-  await writeFile(file, "a".repeat(100_000), "utf16le");
+  await writeFile(file, "\ufeff" + "a".repeat(100_000), "utf16le");
   await assert.rejects(async () => tokenFile(file)(), /24 KiB/);
   execFileSync("mkfifo", [`${file}.pipe`]);
   const read = tokenFile(`${file}.pipe`);
