@@ -20,7 +20,6 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/reflection/grpc_reflection_v1"
 	"google.golang.org/grpc/status"
 )
 
@@ -120,10 +119,7 @@ func (d *dialer) connect(ctx context.Context, server address, config *tls.Config
 		return nil, err
 	}
 	var header metadata.MD
-	if err = checkResponds(ctx, server, client, &header); err == nil {
-		err = d.checkTenants(ctx, client)
-	}
-	if err != nil {
+	if err := checkResponds(ctx, server, client, &header); err != nil {
 		client.Close()
 		socket.Close()
 		return nil, err
@@ -204,26 +200,4 @@ func checkResponds(ctx context.Context, server address, client *grpc.ClientConn,
 		return errors.New("the address belongs to another API: use the gRPC address")
 	}
 	return nil
-}
-
-// tenantSymbol is a field of the API that only servers with tokens and tenants have.
-const tenantSymbol = "quorate.v1.WhoAmIResponse.token_expires_ms"
-
-// checkTenants checks that the server does not ignore the chosen tenant, as servers of the first release do.
-func (d *dialer) checkTenants(ctx context.Context, client *grpc.ClientConn) error {
-	if d.authorizer.tenant == "" {
-		return nil
-	}
-	symbol := &grpc_reflection_v1.ServerReflectionRequest_FileContainingSymbol{FileContainingSymbol: tenantSymbol}
-	request := &grpc_reflection_v1.ServerReflectionRequest{MessageRequest: symbol}
-	reply := &grpc_reflection_v1.ServerReflectionResponse{}
-	err := client.Invoke(ctx, grpc_reflection_v1.ServerReflection_ServerReflectionInfo_FullMethodName, request, reply)
-	switch code := codes.Code(reply.GetErrorResponse().GetErrorCode()); {
-	case code == codes.NotFound || status.Code(err) == codes.NotFound:
-		return errors.New("the server ignores tenants: update it")
-	case status.Code(err) == codes.Unimplemented:
-		// A proxy has replied: servers always support reflection.
-		return nil
-	}
-	return err
 }

@@ -16,21 +16,6 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// The client checks each server, even if the server replaces another one at the same address.
-func TestReplacedServerIsChecked(t *testing.T) {
-	current, old := &fakeServer{get: echoPath}, &fakeServer{get: echoPath, ignoresTenants: true}
-	config := Config{Tenant: "shop", FailFast: true}
-	inMemory(t, current, config, func(t *testing.T, client *Client, network *fakeNetwork) {
-		mustGet(t, client, "/a")
-		current.grpc.Stop()
-		synctest.Wait()
-		old.serve(t, network.listen(t, testAddress))
-		if _, err := client.Get(t.Context(), "/a"); !errors.Is(err, ErrUnreachable) {
-			t.Errorf("%v", err)
-		}
-	})
-}
-
 func TestEachFormOfAddressIsConnectedTo(t *testing.T) {
 	certificate, ca := testCertificate()
 	for _, test := range []struct {

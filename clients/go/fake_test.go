@@ -11,7 +11,6 @@ import (
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/reflection/grpc_reflection_v1"
 	"google.golang.org/grpc/status"
 
 	"github.com/quorate/quorate/clients/go/quoratepb"
@@ -22,7 +21,6 @@ type fakeServer struct {
 	quoratepb.UnimplementedZnodeServiceServer
 	quoratepb.UnimplementedWatchServiceServer
 	quoratepb.UnimplementedSessionServiceServer
-	grpc_reflection_v1.UnimplementedServerReflectionServer
 	address string
 	grpc    *grpc.Server
 	get     func(context.Context, *quoratepb.GetRequest) (*quoratepb.GetResponse, error)
@@ -37,14 +35,12 @@ type fakeServer struct {
 	touch func() error
 	// channel serves a Channel; nil for serveChannel.
 	channel func(channelServer) error
-	// locks is nil for a server without LockService.
+	// locks is nil for a server behind a proxy that has no route for LockService.
 	locks quoratepb.LockServiceServer
 	// channels counts the Channels, and openChannels those that have not ended.
 	channels, openChannels atomic.Int32
 	// sessions counts the opened sessions, and keepAlives the requests to keep one alive.
 	sessions, keepAlives atomic.Int32
-	// ignoresTenants is set for a server of the first release.
-	ignoresTenants bool
 }
 
 // serve starts the server, which ends with the test.
@@ -53,7 +49,6 @@ func (f *fakeServer) serve(t *testing.T, listener net.Listener, options ...grpc.
 	quoratepb.RegisterZnodeServiceServer(f.grpc, f)
 	quoratepb.RegisterWatchServiceServer(f.grpc, f)
 	quoratepb.RegisterSessionServiceServer(f.grpc, f)
-	grpc_reflection_v1.RegisterServerReflectionServer(f.grpc, f)
 	if f.locks != nil {
 		quoratepb.RegisterLockServiceServer(f.grpc, f.locks)
 	}
@@ -123,13 +118,6 @@ func (f *fakeServer) answerKeepAlive() (*quoratepb.KeepAliveResponse, error) {
 
 func (f *fakeServer) Close(context.Context, *quoratepb.CloseRequest) (*quoratepb.CloseResponse, error) {
 	return &quoratepb.CloseResponse{Header: header(1)}, nil
-}
-
-func (f *fakeServer) ServerReflectionInfo(stream grpc_reflection_v1.ServerReflection_ServerReflectionInfoServer) error {
-	if f.ignoresTenants {
-		return status.Error(codes.NotFound, tenantSymbol)
-	}
-	return stream.Send(&grpc_reflection_v1.ServerReflectionResponse{})
 }
 
 // connect returns a client, which ends with the test.

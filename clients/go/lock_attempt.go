@@ -122,7 +122,7 @@ func (a *lockAttempt) release() {
 		}
 		failure := stream.failure(err)
 		if failure.Reason == ErrUnimplemented {
-			// During a rolling update, only another server can release the place.
+			// A proxy has lost its route. The proxy at another address may still have one.
 			stream.link.leave(stream.connection)
 		}
 		return failure

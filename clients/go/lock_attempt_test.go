@@ -81,16 +81,16 @@ func TestTryWhoseEarlierCallGaveUpFindsTheLockHeld(t *testing.T) {
 	})
 }
 
-func TestOldServerAsksForAnUpdateAndAnotherOneReleases(t *testing.T) {
+func TestProxyWithoutRouteIsReportedAndAnotherAddressReleases(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		locks := &fakeLocks{errors: []error{errReplyLost}}
-		updated, old := &fakeServer{locks: locks}, &fakeServer{}
-		session, err := connectTo(t, Config{}, updated, old).OpenSession(t.Context(), time.Minute)
+		routed, unrouted := &fakeServer{locks: locks}, &fakeServer{}
+		session, err := connectTo(t, Config{}, routed, unrouted).OpenSession(t.Context(), time.Minute)
 		if err != nil {
 			t.Fatal(err)
 		}
 		_, err = session.SharedLock(t.Context(), "/lock")
-		if !errors.Is(err, ErrUnimplemented) || !strings.Contains(err.Error(), "update it") {
+		if !errors.Is(err, ErrUnimplemented) || !strings.Contains(err.Error(), "pass quorate.v1.LockService on") {
 			t.Fatal(err)
 		}
 		WaitUntil(t, func() bool { return locks.releases.Load() == 1 })

@@ -47,7 +47,7 @@ const (
 	ErrNoWatcher Reason = "NO_WATCHER"
 	// ErrNoServer means that the ensemble has no such server.
 	ErrNoServer Reason = "NO_SERVER"
-	// ErrUnimplemented means that the server does not support the operation: update the server.
+	// ErrUnimplemented means that the server does not support the operation, or that a proxy has no route for it.
 	ErrUnimplemented Reason = "UNIMPLEMENTED"
 )
 

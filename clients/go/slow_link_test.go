@@ -221,7 +221,7 @@ func TestKeepAlivesBypassADownload(t *testing.T) {
 // The keep-alives of 4 s and 8 s are sent during a download, which ends at 9 s. Only the earlier one gets a reply.
 func TestLateReplyConfirmsTheOldestKeepAliveAndASilentServerIsLeft(t *testing.T) {
 	server := megabyteServer()
-	server.touch = func() error { return status.Error(codes.Unimplemented, "a server of the first release") }
+	server.touch = func() error { return status.Error(codes.Unimplemented, "a proxy has no route") }
 	slowEnsemble{server: server}.run(t, func(t *testing.T, client *Client, _ *fakeNetwork) {
 		server.keepAlive = func() (*quoratepb.KeepAliveResponse, error) {
 			if server.keepAlives.Load() > 2 {

@@ -3,7 +3,6 @@ package quorate
 import (
 	"context"
 	"errors"
-	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate/clients/go/quoratepb"
@@ -41,8 +40,6 @@ type stream struct {
 	canResume bool
 	// onFailure, if set, gets the RPC's original error, before any wait for a newer token.
 	onFailure func(*Error)
-	// hasRenewed is set when a newer token was sent.
-	hasRenewed atomic.Bool
 }
 
 // openStream leases a connection for a stream, which ends if no message arrives within the stall timeout. The caller
@@ -101,9 +98,7 @@ func (s *stream) failure(err error) *Error {
 	if s.onFailure != nil {
 		s.onFailure(failure)
 	}
-	_, isReplaced := s.core.authorizer.replacement(s.caller, s.token, failure)
-	// Servers of the first release reject a newer token as an unknown request.
-	if isReplaced || failure.Reason == ErrBadArguments && s.hasRenewed.Load() {
+	if _, isReplaced := s.core.authorizer.replacement(s.caller, s.token, failure); isReplaced {
 		replaced := newError(ErrConnectionLost, "the token has expired: the next stream starts with a newer one")
 		replaced.tokenRejection = failure
 		return replaced
@@ -146,7 +141,6 @@ func (s *stream) renewToken(send func(token string) error) {
 		if token == last {
 			continue
 		}
-		s.hasRenewed.Store(true)
 		if send(token) != nil {
 			return
 		}

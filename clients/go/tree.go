@@ -93,29 +93,21 @@ func (z *znodes) streamTree(ctx context.Context, request *quoratepb.StreamTreeRe
 	isPast := request.At != nil
 	hasRoot := false
 	for hasStarted := false; ; hasStarted = true {
-		// Each attempt needs its own confirmation, because it may reach another server.
-		needsConfirmation := isPast && !hasStarted
 		part, err := receive(stream, tree, z.stallTimeout)
 		if err == io.EOF && hasStarted {
+			// If the root did not exist then, the stream has to end with ErrNoNode.
 			if isPast && !hasRoot {
 				return newError(ErrProtocol, "the server has sent a tree without its root")
 			}
 			return nil
 		}
 		if err != nil {
-			failure := stream.failure(err)
-			if needsConfirmation && failure.Reason == ErrNoNode {
-				return unconfirmedPastError()
-			}
-			return failure
+			return stream.failure(err)
 		}
 		stream.record(part.Header)
 		if !hasStarted {
 			stream.connection.unrepeatable.Add(1)
 			defer stream.connection.unrepeatable.Add(-1)
-		}
-		if needsConfirmation && !confirmsPoint(part, request) {
-			return unconfirmedPastError()
 		}
 		for _, node := range part.Nodes {
 			hasRoot = true
@@ -124,24 +116,6 @@ func (z *znodes) streamTree(ctx context.Context, request *quoratepb.StreamTreeRe
 			}
 		}
 	}
-}
-
-// confirmsPoint tells whether a response repeats the point in the past that the request names.
-func confirmsPoint(response *quoratepb.StreamTreeResponse, request *quoratepb.StreamTreeRequest) bool {
-	switch asked := request.At.(type) {
-	case *quoratepb.StreamTreeRequest_AtZxid:
-		repeated, isZxid := response.At.(*quoratepb.StreamTreeResponse_AtZxid)
-		return isZxid && repeated.AtZxid == asked.AtZxid
-	case *quoratepb.StreamTreeRequest_AtTimeMs:
-		repeated, isTime := response.At.(*quoratepb.StreamTreeResponse_AtTimeMs)
-		return isTime && repeated.AtTimeMs == asked.AtTimeMs
-	}
-	return false
-}
-
-// unconfirmedPastError replaces the answer of a server up to 0.1.5, which ignores the point and looks at the present.
-func unconfirmedPastError() *Error {
-	return newError(ErrUnimplemented, "this server cannot read the past: update the servers")
 }
 
 func treeNodeOf(node *quoratepb.TreeNode) TreeNode {
@@ -175,8 +149,8 @@ func (o pointOption) applyToTree(r *quoratepb.StreamTreeRequest) { o(r) }
 // AtZxid reads the tree as it was after all txns up to and including this zxid. You get the znodes that you could read
 // then and may read now. It cannot be combined with [AtTime].
 //
-// The call fails with [ErrNoNode] if the znode did not exist then, with [ErrCompacted] if the server's history does not
-// reach back that far, and with [ErrUnimplemented] at a server up to 0.1.5.
+// The call fails with [ErrNoNode] if the znode did not exist then, and with [ErrCompacted] if the server's history does
+// not reach back that far.
 func AtZxid(zxid uint64) TreeOption {
 	return pointOption(func(r *quoratepb.StreamTreeRequest) {
 		r.At = &quoratepb.StreamTreeRequest_AtZxid{AtZxid: zxid}

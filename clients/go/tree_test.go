@@ -82,17 +82,9 @@ func TestTreeWithoutMessageIsAnError(t *testing.T) {
 	})
 }
 
-// pastResponse returns a response of a server at zxid 100 that confirms this zxid.
+// pastResponse returns a response of a server at zxid 100 for the tree at this zxid.
 func pastResponse(zxid uint64, paths ...string) *quoratepb.StreamTreeResponse {
-	response := presentResponse(paths...)
-	response.Zxid = zxid
-	response.At = &quoratepb.StreamTreeResponse_AtZxid{AtZxid: zxid}
-	return response
-}
-
-// presentResponse returns a response as servers up to 0.1.5 send it.
-func presentResponse(paths ...string) *quoratepb.StreamTreeResponse {
-	response := &quoratepb.StreamTreeResponse{Header: header(100), Zxid: 100}
+	response := &quoratepb.StreamTreeResponse{Header: header(100), Zxid: zxid}
 	for _, path := range paths {
 		response.Nodes = append(response.Nodes, &quoratepb.TreeNode{Path: path})
 	}
@@ -111,43 +103,11 @@ func readTree(t *testing.T, client *Client, options ...TreeOption) (int, error) 
 	return znodes, nil
 }
 
-func TestPastTreeWithoutConfirmationIsRefusedAndCancelled(t *testing.T) {
-	for name, test := range map[string]struct {
-		point    TreeOption
-		response *quoratepb.StreamTreeResponse
-	}{
-		"zxid 0 at an older server": {AtZxid(0), presentResponse("/a")},
-		"time 0 at an older server": {AtTime(time.UnixMilli(0)), presentResponse("/a")},
-		"another zxid":              {AtZxid(5), pastResponse(6, "/a")},
-		"another kind of point":     {AtTime(time.UnixMilli(5)), pastResponse(5, "/a")},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			var isCancelled atomic.Bool
-			server := &fakeServer{tree: func(stream quoratepb.ZnodeService_StreamTreeServer) error {
-				stream.Send(test.response)
-				<-stream.Context().Done()
-				isCancelled.Store(true)
-				return nil
-			}}
-			znodes, err := readTree(t, connectTo(t, Config{}, server), test.point)
-			if znodes != 0 || !errors.Is(err, ErrUnimplemented) {
-				t.Fatalf("%s: %d znodes, %v", name, znodes, err)
-			}
-			if err.Error() != "UNIMPLEMENTED: this server cannot read the past: update the servers" {
-				t.Errorf("%s: %v", name, err)
-			}
-			synctest.Wait()
-			if !isCancelled.Load() {
-				t.Errorf("%s: the stream is still open", name)
-			}
-		})
-	}
-}
-
 func TestErrorsOfPastTree(t *testing.T) {
 	type attempt struct {
-		confirms bool
-		err      error
+		// emptyResponses is the number of responses without znodes before the end.
+		emptyResponses int
+		err            error
 	}
 	noNode := serverError(codes.NotFound, ErrNoNode, nil)
 	busy := serverError(codes.Unavailable, ErrUnavailable, nil)
@@ -156,17 +116,17 @@ func TestErrorsOfPastTree(t *testing.T) {
 		attempts []attempt
 		expected Reason
 	}{
-		"missing at an older server": {[]attempt{{false, noNode}}, ErrUnimplemented},
-		"missing then":               {[]attempt{{true, noNode}}, ErrNoNode},
-		"retry at an older server":   {[]attempt{{true, busy}, {false, noNode}}, ErrUnimplemented},
-		"compacted":                  {[]attempt{{false, compacted}}, ErrCompacted},
-		"no root and no error":       {[]attempt{{true, nil}}, ErrProtocol},
+		"missing then":           {[]attempt{{1, noNode}}, ErrNoNode},
+		"missing after progress": {[]attempt{{3, noNode}}, ErrNoNode},
+		"missing at the retry":   {[]attempt{{1, busy}, {1, noNode}}, ErrNoNode},
+		"compacted":              {[]attempt{{0, compacted}}, ErrCompacted},
+		"no root and no error":   {[]attempt{{1, nil}}, ErrProtocol},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var started atomic.Int32
 			server := &fakeServer{tree: func(stream quoratepb.ZnodeService_StreamTreeServer) error {
 				index := min(int(started.Add(1)), len(test.attempts)) - 1
-				if test.attempts[index].confirms {
+				for range test.attempts[index].emptyResponses {
 					stream.Send(pastResponse(5))
 				}
 				return test.attempts[index].err

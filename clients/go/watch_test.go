@@ -9,7 +9,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/quorate/quorate/clients/go/quoratepb"
@@ -305,26 +304,6 @@ func TestRejectedTokensEndStreams(t *testing.T) {
 			if !errors.Is(err, ErrAuthFailed) || streams != 2 {
 				t.Errorf("tree: %v after %d streams", err, streams)
 			}
-		}
-	})
-}
-
-// Servers of the first release reject a newer token as an unknown request.
-func TestStreamContinuesAfterRejectedRenewal(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		server := &fakeServer{}
-		stream, err := connectTo(t, Config{}, server).openStream(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer stream.close()
-		rejected := serverError(codes.InvalidArgument, ErrBadArguments, nil)
-		if err := stream.failure(rejected); err.Reason != ErrBadArguments {
-			t.Errorf("%v", err)
-		}
-		stream.hasRenewed.Store(true)
-		if err := stream.failure(rejected); err.tokenRejection == nil || !err.Retryable() {
-			t.Errorf("%v", err)
 		}
 	})
 }

@@ -73,7 +73,7 @@ func Start(t testing.TB, flags ...string) *Server {
 		err = fmt.Errorf("no addresses within %v", patience)
 	}
 	if err != nil {
-		t.Fatalf("%v did not start (%v): see its log below; update it if it lacks --temporary", command, err)
+		t.Fatalf("%v did not start (%v): see its log below", command, err)
 	}
 	server.Config.Addresses = []string{server.GRPC}
 	return server
