@@ -12,7 +12,7 @@ import type { CallOptions, ReadOptions } from "./options.js";
 import { Consistency } from "./proto/quorate/v1/common_pb.js";
 import type { RequestIds } from "./request-ids.js";
 import { Retries } from "./retry.js";
-import { openStream, type ReplyCheck, type StreamLimits } from "./stream.js";
+import { openStream, type StreamLimits } from "./stream.js";
 import type { CallKind, SentOptions, SessionCredential } from "./transport.js";
 import { toBytes, toWireEnum } from "./wire.js";
 
@@ -73,16 +73,12 @@ export class Calls {
     }
   }
 
-  /**
-   * Reads a stream. The time limit and further attempts apply only until the first item arrives. Each attempt gets a
-   * check of its own from `newCheck`, because it may reach another server.
-   */
+  /** Reads a stream. The time limit and further attempts apply only until the first item arrives. */
   async *stream<I extends DescMessage, O extends DescMessage, T>(
     method: DescMethodServerStreaming<I, O>,
     message: MessageInitShape<I>,
     read: (reply: MessageShape<O>) => Iterable<T>,
     options: ReadOptions & Pick<StreamLimits, "isQuiet" | "isResumable" | "onConnection">,
-    newCheck?: () => ReplyCheck<MessageShape<O>>,
   ): AsyncGenerator<T, void, undefined> {
     const { core } = this;
     const { timeoutMs = core.timeoutMs, isQuiet, isResumable, onConnection } = options;
@@ -100,7 +96,7 @@ export class Calls {
       const stream = { requests, read, signals: [limit, ...signals], silenceMaxMs, isQuiet, isResumable, onConnection };
       for (;;) {
         try {
-          const items = openStream(core, method, { ...stream, check: newCheck?.() });
+          const items = openStream(core, method, stream);
           return { items, first: await items.next() };
         } catch (error) {
           const waitMs = error instanceof QuorateError ? retries.waitMs(error) : undefined;

@@ -2,10 +2,10 @@
 // and of sessions.
 
 import type { Calls } from "./calls.js";
-import { errorOfMessage } from "./errors.js";
+import { errorOfMessage, QuorateError } from "./errors.js";
 import { type OptionNames, OPTIONS } from "./option-names.js";
 import type { CallOptions, ReadOptions } from "./options.js";
-import { PastTree, pointOf } from "./past-tree.js";
+import { pointOf } from "./point.js";
 import { ErrorReason } from "./proto/quorate/v1/common_pb.js";
 import { ZnodeService } from "./proto/quorate/v1/znode_pb.js";
 import { Cache, type CacheOptions } from "./recipes/cache.js";
@@ -55,8 +55,8 @@ export interface TreeOptions extends ReadOptions {
    * Reads the tree as it was after all transactions up to and including this zxid. You get the znodes that you could
    * read then and may read now. Not with `atTime`. Default: the present tree.
    *
-   * Fails with `NO_NODE` if the znode did not exist then, with `COMPACTED` if the server's history does not reach back
-   * that far, and with `UNIMPLEMENTED` at a server up to 0.1.5.
+   * Fails with `NO_NODE` if the znode did not exist then, and with `COMPACTED` if the server's history does not reach
+   * back that far.
    */
   atZxid?: bigint;
   /** Like `atZxid`, for the last transaction whose time on the leader's clock is not later than this. */
@@ -125,8 +125,14 @@ export class ZnodeClient {
     const { data: withData, acl: withAcl, depth: depthMax } = options;
     const at = pointOf(options);
     const request = { path, withData, withAcl, depthMax, at };
-    const newCheck = at && (() => new PastTree(at));
-    yield* this.calls.stream(method.streamTree, request, ({ nodes }) => nodes.map(fromWireTree), options, newCheck);
+    const znodes = this.calls.stream(method.streamTree, request, ({ nodes }) => nodes.map(fromWireTree), options);
+    let hasRoot = false;
+    for await (const znode of znodes) {
+      hasRoot = true;
+      yield znode;
+    }
+    // If the root did not exist then, the stream has to end with `NO_NODE`.
+    if (at && !hasRoot) throw new QuorateError("PROTOCOL", "the server has sent a tree without its root");
   }
 
   /** Counts the descendants of a znode. */

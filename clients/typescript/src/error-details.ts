@@ -9,7 +9,7 @@ import type { ConnectError } from "@connectrpc/connect";
 export interface ErrorDetails {
   reason: string;
   metadata: Map<string, string>;
-  /** The state of the server, as in the header of a reply. Older servers send only the `zxid`. */
+  /** The state of the server, as in the header of a reply. */
   clusterId?: bigint;
   timelineId?: bigint;
   zxid?: bigint;

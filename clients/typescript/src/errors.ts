@@ -222,11 +222,10 @@ export function copyError(error: QuorateError, properties: ErrorProperties = {})
   return new QuorateError(error.reason, error.message, { ...error, cause: error.cause, ...properties });
 }
 
-/** @internal Returns the error of a call of LockService, with advice if the server lacks this service. */
-export function explainOldServer(error: unknown): unknown {
+/** @internal Returns the error of a call of LockService, with advice if a proxy has no route for this service. */
+export function explainLockRoute(error: unknown): unknown {
   if (!hasReason(error, "UNIMPLEMENTED") || String(error).includes("HTTP API")) return error;
-  const message =
-    "the server has no LockService: let the proxy before it pass quorate.v1.LockService on, or update the servers";
+  const message = "a proxy has no route for LockService: let it pass quorate.v1.LockService on to the servers";
   return new QuorateError("UNIMPLEMENTED", message, { cause: error });
 }
 

@@ -50,7 +50,7 @@ export class Freshness {
       this.#replacedSince = undefined;
       return;
     }
-    // Servers of the first release send no timeline id.
+    // The timeline id is 0 until the leader has chosen it.
     if (known.timelineId && timelineId && known.timelineId !== timelineId) {
       this.#replacedSince ??= now;
       if (zxid < known.zxid && now - this.#replacedSince <= OLD_TIMELINE_MAX_MS) return;

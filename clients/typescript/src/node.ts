@@ -52,9 +52,8 @@ export class Client extends ZnodeClient {
    * text, separated by commas.
    */
   constructor(addresses: string | readonly string[] = "127.0.0.1:7181", options: NodeClientOptions = {}) {
-    const { tls, tenant } = options;
-    const dial: Dial = (address, signal, freshness) =>
-      dialHttp2(address, signal, { tls, needsTenants: tenant !== undefined, freshness });
+    const { tls } = options;
+    const dial: Dial = (address, signal, freshness) => dialHttp2(address, signal, { tls, freshness });
     const core = new Core(addresses, options, { dial, openWatch, hasTls: tls !== undefined });
     super(new Calls(core, RequestIds.forClient()));
     this.checkOptions("Client", options, OPTIONS.nodeClient);

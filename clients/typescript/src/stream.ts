@@ -46,22 +46,11 @@ export interface StreamLimits {
   isResumable?: boolean;
 }
 
-/** Checks the course of one stream. An error that a method throws ends the stream as if the server had sent it. */
-export interface ReplyCheck<R> {
-  /** Gets each reply before its items are read. */
-  onReply(reply: R): void;
-  /** Gets the error with which the stream has failed, and may throw another one. */
-  onError(error: unknown): void;
-  /** Is called when the server has ended the stream without an error. */
-  onEnd(): void;
-}
-
 export interface StreamOptions<I extends DescMessage, O extends DescMessage, T> extends StreamLimits {
   /** Returns the requests. They may continue until the stream ends. */
   requests: (stream: StreamHandle) => AsyncIterable<MessageInitShape<I>>;
   /** Returns the items of a reply. An error ends the stream as if the server had sent it. */
   read: (reply: MessageShape<O>) => Iterable<T>;
-  check?: ReplyCheck<MessageShape<O>>;
   /** Gets each error status at once. After a rejected token, the stream itself first waits for the token function. */
   onStatus?: (error: QuorateError) => void;
   /** Whether the stream uses the second connection for keep-alives. */
@@ -78,7 +67,7 @@ export async function* openStream<I extends DescMessage, O extends DescMessage, 
   method: DescMethodStreaming<I, O>,
   options: StreamOptions<I, O, T>,
 ): AsyncGenerator<T, void, undefined> {
-  const { requests, read, check, signals, silenceMaxMs, waitMs = 0, onConnection, isQuiet } = options;
+  const { requests, read, signals, silenceMaxMs, waitMs = 0, onConnection, isQuiet } = options;
   const connections = options.usesSpare ? pool.leaseSpare() : pool.lease();
   const controller = new LinkedAbortController(signals);
   const { signal } = controller;
@@ -167,12 +156,9 @@ export async function* openStream<I extends DescMessage, O extends DescMessage, 
       const { header } = reply.value as Reply;
       if (header) own.serverId = header.serverId;
       connections.onReply(connection, header);
-      check?.onReply(reply.value);
       yield* timeSlice.share(read(reply.value));
     }
-    check?.onEnd();
   } catch (error) {
-    check?.onError(error);
     if (accepted && hasReason(error, "AUTH_FAILED")) {
       const newest = await unlessAborted(credentials.replacement(accepted.token, accepted.openedAt), signal);
       if (newest === accepted.token) throw error;

@@ -68,7 +68,7 @@ export async function startServer(
   try {
     const line = await inTime(Promise.race([once(createInterface(child.stdout), "line"), ended]));
     const problem = child.killed ? `was not ready within ${timeoutMs} ms` : "has stopped";
-    if (!line) throw new Error(`${program()} ${problem}: check \`args\`, and that it knows --temporary\n${log}`);
+    if (!line) throw new Error(`${program()} ${problem}: check \`args\`\n${log}`);
     const addresses = JSON.parse(line[0] as string) as TestServer["addresses"];
     const client = new Client(addresses.grpc, options.client);
     const stop = () => {

@@ -82,7 +82,7 @@ export class WatchCursor {
   #position?: Position;
   /** Whether a part of the initial state was returned, but not all. */
   #isWithinInitialState = false;
-  /** Timeline of the position. Servers of the first release send none. */
+  /** Timeline of the position. Undefined if the leader had not chosen its id yet. */
   #timelineId?: bigint;
   /** The server's zxid when the watch resumed, until a progress report has ended the replay of missed changes. */
   #replayEndZxid?: bigint;

@@ -45,28 +45,19 @@ export type OpenWatch = (
 ) => AsyncIterable<(WatchEvent | WatchStart)[]>;
 
 /** @internal Opens a watch that gets newer tokens while it is open. */
-export const openWatch: OpenWatch = async function* (core, cursor, options) {
-  let hasSentNewerToken = false;
-  try {
-    yield* openStream(core, WatchService.method.watch, {
-      ...options,
-      isResumable: true,
-      balancedStartMs: core.stallTimeoutMs,
-      requests: async function* ({ token, signal }) {
-        yield { action: { case: "create" as const, value: cursor.request(core.freshness.bound) } };
-        for await (const newer of core.credentials.renewals(token, signal)) {
-          hasSentNewerToken = true;
-          yield { action: { case: "token" as const, value: newer } };
-        }
-      },
-      read: (reply) => cursor.read(reply),
-    });
-  } catch (error) {
-    // Servers of the first release reject a newer token as an unknown request. The next stream begins with that token.
-    if (!hasSentNewerToken || !hasReason(error, "BAD_ARGUMENTS")) throw error;
-    throw new QuorateError("CONNECTION_LOST", "the server rejected a newer token", { cause: error });
-  }
-};
+export const openWatch: OpenWatch = (core, cursor, options) =>
+  openStream(core, WatchService.method.watch, {
+    ...options,
+    isResumable: true,
+    balancedStartMs: core.stallTimeoutMs,
+    requests: async function* ({ token, signal }) {
+      yield { action: { case: "create" as const, value: cursor.request(core.freshness.bound) } };
+      for await (const newer of core.credentials.renewals(token, signal)) {
+        yield { action: { case: "token" as const, value: newer } };
+      }
+    },
+    read: (reply) => cursor.read(reply),
+  });
 
 /** @internal Opens a watch with a single request, for clients that cannot stream requests. */
 export const subscribe: OpenWatch = (core, cursor, options) =>

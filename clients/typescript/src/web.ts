@@ -15,7 +15,6 @@ import { OPTIONS } from "./option-names.js";
 import type { ClientOptions } from "./options.js";
 import { monitorResponse } from "./reply-monitor.js";
 import { RequestIds } from "./request-ids.js";
-import { REFLECTION_PATH, REFLECTION_REQUEST, requireTenantSupport } from "./tenant-support.js";
 import { HEALTH_CHECK_PATH, TransferProgress } from "./transfer-progress.js";
 import { subscribe } from "./watch.js";
 
@@ -36,8 +35,7 @@ export class Client extends ZnodeClient {
   /** @param addresses URLs of the gRPC ports of any servers, such as `https://a.example:7181`. */
   constructor(addresses: string | readonly string[], options: ClientOptions = {}) {
     const hasChoice = [addresses].flat().join().includes(",");
-    const probe = options.tenant !== undefined ? checkTenants : hasChoice ? awaitAnswer : undefined;
-    const dial: Dial = (address, signal) => dialWeb(address, signal, probe, core.silenceAdvice);
+    const dial: Dial = (address, signal) => dialWeb(address, signal, hasChoice, core.silenceAdvice);
     const platform = { dial, openWatch: subscribe, hasTls: false, limitWithoutTls: LIMIT_WITHOUT_TLS };
     const core = new Core(addresses, options, platform);
     super(new Calls(core, RequestIds.forClient()));
@@ -54,14 +52,12 @@ export class Client extends ZnodeClient {
   }
 }
 
-/** Browsers connect by themselves, so without a probe the first call shows whether the server can be reached. */
-async function dialWeb(
-  address: Address,
-  signal: AbortSignal,
-  probe: typeof awaitAnswer | undefined,
-  advice: string,
-): Promise<Connection> {
-  if (probe) await withinDialLimit(signal, (signal) => probe(address, signal), advice);
+/**
+ * Browsers connect by themselves. If the client has a choice of servers, a health check passes over one that hangs.
+ * Otherwise the first call shows whether the server can be reached.
+ */
+async function dialWeb(address: Address, signal: AbortSignal, hasChoice: boolean, advice: string): Promise<Connection> {
+  if (hasChoice) await withinDialLimit(signal, (signal) => awaitAnswer(address, signal), advice);
   const closing = new AbortController();
   const transfers = new TransferProgress((timeoutMs) => responds(address, timeoutMs, closing.signal));
   const monitoredFetch: typeof fetch = async (input, init) =>
@@ -70,19 +66,15 @@ async function dialWeb(
   return { address, transport, transfers, isOpen: true, close: () => closing.abort() };
 }
 
-/** Sends a health check. A failure counts as a response: a page cannot see one that lacks the headers of CORS. */
-async function responds({ url }: Address, timeoutMs: number, closed: AbortSignal): Promise<boolean> {
+/** Tells whether a health check gets an answer in time. */
+async function responds(address: Address, timeoutMs: number, closed: AbortSignal): Promise<boolean> {
   const limits = { signals: [closed], timeoutMs, timeoutError: () => new Error("no response") };
-  const check = async (signal: AbortSignal) => {
-    const request = { method: "POST", headers: GRPC_WEB_HEADERS, body: new Uint8Array(PREFIX_BYTES), signal };
-    try {
-      await (await fetch(url + HEALTH_CHECK_PATH, request)).arrayBuffer();
-      return true;
-    } catch {
-      return !signal.aborted;
-    }
-  };
-  return runWithin(limits, check).catch(() => false);
+  try {
+    await runWithin(limits, (signal) => awaitAnswer(address, signal));
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 /** A browser does not tell a page why a request has failed. */
@@ -93,15 +85,15 @@ const fetchWithAdvice: typeof fetch = (input, init) =>
     throw new TypeError(`${cause.message}: ${advice}`, { cause });
   });
 
-/** Only silence counts as a failure: a page cannot tell a server that is down from a proxy that blocks this one RPC. */
-async function awaitAnswer(address: Address, signal: AbortSignal): Promise<void> {
-  await checkTenants(address, signal).catch(() => signal.throwIfAborted());
-}
-
-async function checkTenants({ url }: Address, signal: AbortSignal): Promise<void> {
-  const request = { method: "POST", headers: GRPC_WEB_HEADERS, body: REFLECTION_REQUEST, signal };
-  const response = await fetchWithAdvice(url + REFLECTION_PATH, request);
-  // The status is in the headers if the reply has no message, and else at the end of the body.
-  const [, status] = /grpc-status: ?(\d+)/i.exec(await response.text()) ?? [];
-  requireTenantSupport(response.headers.get("grpc-status") ?? status, response.status);
+/**
+ * Sends a health check. Only silence counts as a failure: a page cannot see a response that lacks the headers of CORS,
+ * so it cannot tell a server that is down from a proxy that blocks this one RPC.
+ */
+async function awaitAnswer({ url }: Address, signal: AbortSignal): Promise<void> {
+  const request = { method: "POST", headers: GRPC_WEB_HEADERS, body: new Uint8Array(PREFIX_BYTES), signal };
+  try {
+    await (await fetch(url + HEALTH_CHECK_PATH, request)).arrayBuffer();
+  } catch {
+    signal.throwIfAborted();
+  }
 }

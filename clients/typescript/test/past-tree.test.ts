@@ -1,64 +1,35 @@
 import assert from "node:assert/strict";
-import { once } from "node:events";
 import { test } from "node:test";
 
 import { Code } from "@connectrpc/connect";
 
 import type { TreeOptions } from "../src/client.js";
-import type { Point } from "../src/past-tree.js";
 import { ZnodeService } from "../src/proto/quorate/v1/znode_pb.js";
 import { fakeClient, header, stat, status } from "./fake.js";
 
 const patient = { timeoutMs: 300_000 };
 const nodes = [{ path: "/a", stat }];
-const refusal = { reason: "UNIMPLEMENTED", message: /this server cannot read the past: update the servers$/ };
-
-const unconfirmed: Record<string, { options: TreeOptions; at?: Point }> = {
-  "zxid 0 at an older server": { options: { atZxid: 0n } },
-  "time 0 at an older server": { options: { atTime: new Date(0) } },
-  "another zxid": { options: { atZxid: 5n }, at: { case: "atZxid", value: 6n } },
-  "another kind of point": { options: { atTime: new Date(5) }, at: { case: "atZxid", value: 5n } },
-};
-
-for (const [name, { options, at }] of Object.entries(unconfirmed)) {
-  test(`a past tree without confirmation is refused and cancelled: ${name}`, async () => {
-    let cancelled: Promise<unknown> | undefined;
-    const client = fakeClient(
-      (router) =>
-        router.service(ZnodeService, {
-          async *streamTree(_, { signal }) {
-            cancelled = once(signal, "abort");
-            yield { header: header(100n), nodes, at };
-            await cancelled;
-          },
-        }),
-      1,
-      patient,
-    );
-    await assert.rejects(client.tree("/a", options).next(), refusal);
-    await cancelled;
-  });
-}
 
 /** What a server does with one attempt. Without a reason, it ends the stream without an error. */
 interface Attempt {
-  confirms: boolean;
+  /** Number of replies without znodes before the end. */
+  emptyReplies: number;
   reason?: string;
 }
 
 const failures: Record<string, { attempts: Attempt[]; expected: object }> = {
-  "missing at an older server": { attempts: [{ confirms: false, reason: "NO_NODE" }], expected: refusal },
-  "missing then": { attempts: [{ confirms: true, reason: "NO_NODE" }], expected: { reason: "NO_NODE" } },
-  "retry at an older server": {
+  "missing then": { attempts: [{ emptyReplies: 1, reason: "NO_NODE" }], expected: { reason: "NO_NODE" } },
+  "missing after progress": { attempts: [{ emptyReplies: 3, reason: "NO_NODE" }], expected: { reason: "NO_NODE" } },
+  "missing at the retry": {
     attempts: [
-      { confirms: true, reason: "UNAVAILABLE" },
-      { confirms: false, reason: "NO_NODE" },
+      { emptyReplies: 1, reason: "UNAVAILABLE" },
+      { emptyReplies: 1, reason: "NO_NODE" },
     ],
-    expected: refusal,
+    expected: { reason: "NO_NODE" },
   },
-  compacted: { attempts: [{ confirms: false, reason: "COMPACTED" }], expected: { reason: "COMPACTED" } },
-  "no root and no error": { attempts: [{ confirms: true }], expected: { reason: "PROTOCOL" } },
-  "no reply and no error": { attempts: [{ confirms: false }], expected: { reason: "PROTOCOL" } },
+  compacted: { attempts: [{ emptyReplies: 0, reason: "COMPACTED" }], expected: { reason: "COMPACTED" } },
+  "no root and no error": { attempts: [{ emptyReplies: 1 }], expected: { reason: "PROTOCOL" } },
+  "no reply and no error": { attempts: [{ emptyReplies: 0 }], expected: { reason: "PROTOCOL" } },
 };
 
 for (const [name, { attempts, expected }] of Object.entries(failures)) {
@@ -68,9 +39,9 @@ for (const [name, { attempts, expected }] of Object.entries(failures)) {
       (router) =>
         router.service(ZnodeService, {
           async *streamTree({ at }) {
-            const { confirms, reason } = attempts[started] ?? attempts.at(-1)!;
+            const { emptyReplies, reason } = attempts[started] ?? attempts.at(-1)!;
             started += 1;
-            if (confirms) yield { header: header(100n), at };
+            for (let reply = 0; reply < emptyReplies; reply++) yield { header: header(100n), at };
             if (reason) throw status(Code.Unknown, reason);
           },
         }),

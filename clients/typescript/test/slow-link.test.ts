@@ -30,7 +30,7 @@ const A_MINUTE = { timeoutMs: 60_000 };
 
 const TOUCHED = encode(TouchResponseSchema, { header: header(1n) });
 
-/** The status of a server of the first release for `Touch`. */
+/** The status of a proxy that has no route for `Touch`. */
 const UNIMPLEMENTED = "12";
 
 class Link {

@@ -227,26 +227,3 @@ test("a watch continues when its token expires, if there is a newer one", async 
   assert.deepEqual(await watchWith("first", "second"), [6n, 7n]);
   await assert.rejects(watchWith("first"), { reason: "AUTH_FAILED" });
 });
-
-test("a watch continues when a server of the first release rejects a newer token", async () => {
-  let streams = 0;
-  const client = fakeClient((router) =>
-    router.service(WatchService, {
-      async *watch(requests) {
-        const item = events([5n + BigInt(++streams), 0]);
-        for await (const { action } of requests) {
-          if (action.case !== "create") throw new ConnectError("unknown action", Code.InvalidArgument);
-          yield { header: header(1n), items: [{ item: created(5n) }, { item }] };
-        }
-      },
-    }),
-  );
-  client.calls.core.credentials.renewals = async function* () {
-    yield "newer";
-  };
-  const zxids: bigint[] = [];
-  for await (const event of client.watch("/a")) {
-    if ("zxid" in event && zxids.push(event.zxid) === 2) break;
-  }
-  assert.deepEqual(zxids, [6n, 7n]);
-});

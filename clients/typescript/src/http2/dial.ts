@@ -10,14 +10,11 @@ import type { Attempt } from "../attempt.js";
 import { type Connection, DIAL_TIMEOUT_MS } from "../connections.js";
 import type { Freshness } from "../freshness.js";
 import { ReplyingServers } from "../replying-servers.js";
-import { REFLECTION_PATH, REFLECTION_REQUEST, requireTenantSupport } from "../tenant-support.js";
 import { explain, readTlsOptions, type TlsOptions } from "../tls.js";
-import { TransferProgress } from "../transfer-progress.js";
 import { Channels } from "./channels.js";
 import { HttpProxy } from "./http-proxy.js";
 import { IdleCheck } from "./idle-check.js";
 import { watchForLostReset } from "./lost-reset.js";
-import { Rpc } from "./rpc.js";
 import { GrpcSession } from "./session.js";
 import { connectTcp, hostOf, portOf } from "./tcp.js";
 
@@ -35,8 +32,6 @@ const SESSION_MEMORY_MAX_MB = 4_096;
 
 export interface DialOptions {
   tls?: TlsOptions;
-  /** Whether to fail if the server does not support tenants. */
-  needsTenants: boolean;
   freshness: Freshness;
   /** Whether nobody waits for the connection, so that it must not keep the process running. */
   isThrowaway?: boolean;
@@ -74,7 +69,7 @@ export async function dialHttp2(address: Address, signal: AbortSignal, options: 
 async function responds(address: Address, signal: AbortSignal, options: DialOptions): Promise<boolean> {
   let throwaway: Http2Connection | undefined;
   try {
-    throwaway = await dialHttp2(address, signal, { ...options, needsTenants: false, isThrowaway: true });
+    throwaway = await dialHttp2(address, signal, { ...options, isThrowaway: true });
     // The handshake is not enough: a proxy makes it without its server.
     return await unlessAborted(throwaway.grpc.responds(DIAL_TIMEOUT_MS), signal);
   } catch {
@@ -111,7 +106,6 @@ async function start(
   const authority = `${isIP(name) === 6 ? `[${name}]` : name}:${portOf(url)}`;
   try {
     await unlessAborted(awaitSettings(session), signal);
-    if (options.needsTenants) await unlessAborted(checkTenants(session, authority), signal);
     session.setLocalWindowSize(CONNECTION_WINDOW_BYTES);
   } catch (error) {
     close();
@@ -159,11 +153,4 @@ function awaitSettings(session: http2.ClientHttp2Session): Promise<void> {
       reject(new Error("the server closed the connection: if it uses TLS, write https:// before the address")),
     );
   });
-}
-
-async function checkTenants(session: http2.ClientHttp2Session, authority: string): Promise<void> {
-  const rpc = new Rpc(session, authority, REFLECTION_PATH, {}, new TransferProgress());
-  rpc.stream.end(REFLECTION_REQUEST);
-  await new Promise((resolve) => rpc.listen(() => undefined, resolve));
-  requireTenantSupport(rpc.headers["grpc-status"], rpc.headers[":status"]);
 }

@@ -2,7 +2,7 @@
 
 import { LinkedAbortController, startTimer } from "../abort.js";
 import { Calls } from "../calls.js";
-import { explainOldServer, QuorateError } from "../errors.js";
+import { explainLockRoute, QuorateError } from "../errors.js";
 import { type Health, Upkeep } from "../health.js";
 import { dataJson, hex, type Json } from "../json.js";
 import type { ReadOptions } from "../options.js";
@@ -60,7 +60,7 @@ export async function findLeader(
       if (isWanted(leader)) return leader;
     }
   } catch (error) {
-    throw explainOldServer(error);
+    throw explainLockRoute(error);
   }
   throw new QuorateError("CONNECTION_LOST", "the server ended the stream");
 }

@@ -6,7 +6,7 @@
 import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 
 import { sleep } from "../abort.js";
-import { explainOldServer, hasReason, QuorateError } from "../errors.js";
+import { explainLockRoute, hasReason, QuorateError } from "../errors.js";
 import { type AcquireResponse, type LockMode, LockService } from "../proto/quorate/v1/lock_pb.js";
 import { Backoff, isTransient, persist, waitBeforeRetryMs } from "../retry.js";
 import type { Session } from "../session.js";
@@ -71,7 +71,7 @@ export class LockAttempt {
       if (error.reasonName === "LOCK_HELD" || (error.reasonName === "LOCK_LOST" && !keepPlace)) return undefined;
       // A token can expire in the middle of a call.
       if (error.reason !== "AUTH_FAILED" && !isTransient(error)) this.#mayHaveJoined = mayHaveJoinedBefore;
-      throw explainOldServer(error);
+      throw explainLockRoute(error);
     }
   }
 
@@ -86,7 +86,7 @@ export class LockAttempt {
         return;
       } catch (error) {
         if (!isTransient(error) && !this.#mayHaveJoined) return;
-        // The client has moved to a server that is not updated yet.
+        // A proxy has lost its route for LockService, but may still pass the calls that delete the znode.
         if (hasReason(error, "UNIMPLEMENTED")) {
           return new Contender(session, path, prefixOfAttempt(session.id, hold.sequence)).leave();
         }

@@ -122,11 +122,7 @@ export class Lock {
 export async function acquireLock(session: Session, path: string, options: LockOptions): Promise<Lock> {
   const limits = limitsOfWait(session, path, options);
   if (limits.timeoutMs <= 0) {
-    const lock = await tryLock(session, path, LockMode.EXCLUSIVE, options).catch((error: unknown) => {
-      // Callers of this function need no updated server, and expect only a timeout.
-      throw hasReason(error, "UNIMPLEMENTED") ? new QuorateError("TIMEOUT", error.message, { path }) : error;
-    });
-    return lock ?? Promise.reject(limits.timeoutError());
+    return (await tryLock(session, path, LockMode.EXCLUSIVE, options)) ?? Promise.reject(limits.timeoutError());
   }
   const contender = new Contender(session, path);
   return leaveOnFailure(contender, limits, async (signal) => {

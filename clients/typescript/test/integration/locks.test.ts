@@ -32,7 +32,7 @@ async function untilContenders(path: string, count: number): Promise<void> {
   await until(async () => (await client.count(path, { consistency: "linearizable" })) === count);
 }
 
-type Fault = "none" | "lost reply" | "hang" | "old server";
+type Fault = "none" | "lost reply" | "hang" | "no route";
 
 /** Returns a client behind a proxy. Each call of LockService takes the next of `faults`, if there is one. */
 async function behindProxy(context: TestContext, faults: Fault[], addresses = 1) {
@@ -42,7 +42,7 @@ async function behindProxy(context: TestContext, faults: Fault[], addresses = 1)
     const fault = headers[":path"]!.includes("LockService") ? faults.shift() : "none";
     const fail = (code: number) => stream.respond({ "grpc-status": code }, { endStream: true });
     if (fault === "hang" || onward.destroyed) return;
-    if (fault === "old server") return fail(12);
+    if (fault === "no route") return fail(12);
     const call = stream.pipe(onward.request(headers)).on("error", () => undefined);
     let trailers = {};
     call.on("trailers", (received: object) => (trailers = received));
@@ -131,15 +131,15 @@ test("a lost reply or a hanging server changes no result", needsServer, async (c
   assert.equal(await client.count("/faults"), 1);
 });
 
-test("a reader that moves to an old server is told to update it, and leaves no znode", needsServer, async (context) => {
-  const proxied = await behindProxy(context, ["none", ...Array<"old server">(1_000).fill("old server")]);
+test("a reader whose proxy loses its route gets advice, and leaves no znode", needsServer, async (context) => {
+  const proxied = await behindProxy(context, ["none", ...Array<"no route">(1_000).fill("no route")]);
   const session = await proxied.openSession(patient);
-  await session.acquireLock("/old");
-  const message = /update the servers/;
-  await assert.rejects(session.acquireSharedLock("/old"), { reason: "UNIMPLEMENTED", message });
-  await untilContenders("/old", 1);
-  await assert.rejects(proxied.leader("/old"), { reason: "UNIMPLEMENTED", message });
-  await assert.rejects(session.acquireLock("/old", { timeoutMs: 0 }), { reason: "TIMEOUT", message });
+  await session.acquireLock("/unrouted");
+  const message = /pass quorate\.v1\.LockService on/;
+  await assert.rejects(session.acquireSharedLock("/unrouted"), { reason: "UNIMPLEMENTED", message });
+  await untilContenders("/unrouted", 1);
+  await assert.rejects(proxied.leader("/unrouted"), { reason: "UNIMPLEMENTED", message });
+  await assert.rejects(session.acquireLock("/unrouted", { timeoutMs: 0 }), { reason: "UNIMPLEMENTED", message });
 });
 
 for (const [platform, Observer] of Object.entries({ "Node.js": Client, browsers: WebClient })) {

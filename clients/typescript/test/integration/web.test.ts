@@ -26,20 +26,20 @@ test("the client for browsers calls, watches and caches", needsServer, async (co
   }
 });
 
-test("the client for browsers passes a server that hangs, also without reflection", needsServer, async (context) => {
+test("the client for browsers passes a hanging server, also if health checks fail", needsServer, async (context) => {
   const server = await startServer(context);
   const { fetch } = globalThis;
-  for (const blocksReflection of [false, true]) {
+  for (const blocksProbe of [false, true]) {
     let hanging: string | undefined;
     let lostCalls = 0;
     // The order is random, so the address that is tried first hangs.
     const { mock } = context.mock.method(globalThis, "fetch", async (url: string, init: RequestInit) => {
       const { host, pathname } = new URL(url);
-      const isProbe = pathname.includes("reflection");
+      const isProbe = pathname.includes("grpc.health");
       if (host === (hanging ??= host)) {
         if (isProbe) await once(init.signal!, "abort");
         else lostCalls++;
-      } else if (!isProbe || !blocksReflection) return fetch(`http://${server.addresses.grpc}${pathname}`, init);
+      } else if (!isProbe || !blocksProbe) return fetch(`http://${server.addresses.grpc}${pathname}`, init);
       throw new TypeError("Failed to fetch");
     });
     const client = new Client("http://a.test:1,http://b.test:1", patient);
