@@ -18,6 +18,7 @@ from quorate_client.environment import complete
 from quorate_client.runtime.threads import run
 from quorate_client.testing import Server
 from quorate_client.token_file import TokenFile
+from quorate_client.transport.tls import Tls
 
 
 @pytest.fixture
@@ -92,11 +93,32 @@ def test_password_and_ca_from_windows(export, program, pems, tmp_path):
         assert asyncio.run(read()) == b"x"
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be"])
-@pytest.mark.parametrize("mark", ["", "\ufeff"])
-def test_token_file_from_windows(tmp_path, encoding, mark):
+@pytest.mark.parametrize(
+    ("mark", "encoding"), [("", "utf-8"), ("\ufeff", "utf-8"), ("\ufeff", "utf-16-le"), ("\ufeff", "utf-16-be")]
+)
+def test_token_file_from_windows(tmp_path, mark, encoding):
     (tmp_path / "token").write_text(f"{mark}abc\r\n", encoding)
     assert TokenFile(tmp_path / "token", "")() == "abc"
+
+
+@pytest.mark.parametrize(
+    ("text", "encoding"),
+    [
+        ("me:hidden", "utf-16-le"),
+        ("me:hidden", "utf-16-be"),
+        ("me:hidden\0", "utf-8"),
+        ("\ufeffme:hidden\0", "utf-16-be"),
+        ("\ufeffme:hidden", "utf-32-le"),
+    ],
+)
+def test_file_with_a_zero_byte_is_refused(tmp_path, text, encoding):
+    file = tmp_path / "file"
+    file.write_text(text, encoding)
+    advice = "it contains a zero byte: save the file as UTF-8$"
+    with pytest.raises(QuorateError, match=f"cannot use the file in token_file: {advice}"):
+        TokenFile(file, "token_file")()
+    with pytest.raises(OSError, match=f"^{advice}"):
+        Tls(ca=file).context()
 
 
 def test_pipe_is_read_once():

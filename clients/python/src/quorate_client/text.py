@@ -1,4 +1,4 @@
-"""Files that people save: tokens, passwords, certificates. On Windows they may have a byte order mark, or be UTF-16."""
+"""Files that people save: tokens, passwords, certificates. They are UTF-8, or UTF-16 with a byte order mark."""
 
 import codecs
 
@@ -9,15 +9,17 @@ SECRET_BYTES_MAX = 64 * 1024
 
 
 def to_utf8(content: bytes) -> bytes:
-    """Converts UTF-16, and removes the mark. Other content stays. Raises `OSError`, which does not show the content."""
+    """Converts what a byte order mark declares as UTF-16, and removes the mark. Other content stays.
+
+    Raises `OSError`, which does not show the content.
+    """
     try:
-        # Without a mark, the zero byte in the first character shows UTF-16.
-        if content.startswith((codecs.BOM_UTF16_BE, b"\0")):
-            content = content.decode("utf-16-be").encode()
-        elif content.startswith(codecs.BOM_UTF16_LE) or content[1:2] == b"\0":
-            content = content.decode("utf-16-le").encode()
+        if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+            content = content.decode("utf-16").encode()
     except UnicodeError:
         raise OSError("it is damaged UTF-16: save the file as UTF-8") from None
+    if b"\0" in content:  # probably UTF-16 without a mark
+        raise OSError("it contains a zero byte: save the file as UTF-8")
     return content.removeprefix(codecs.BOM_UTF8)
 
 

@@ -1,16 +1,16 @@
 package io.github.quorate.client;
 
-import static java.nio.charset.StandardCharsets.UTF_16BE;
-import static java.nio.charset.StandardCharsets.UTF_16LE;
+import static java.nio.charset.StandardCharsets.UTF_16;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.io.IOException;
 import java.io.InputStream;
+import java.nio.ByteBuffer;
 import java.nio.charset.Charset;
 import java.nio.file.Files;
 import java.nio.file.Path;
 
-/** Reads files that people save, also on Windows: with a byte order mark, or in UTF-16. */
+/** Reads files that people save. They are UTF-8, or UTF-16 with a byte order mark. */
 final class TextFile {
   /** Far more than any bundle of certificates, so that a wrong file does not fill the memory. */
   private static final int BYTES_MAX = 16 << 20;
@@ -20,18 +20,18 @@ final class TextFile {
   static String read(Path file) throws IOException {
     try (InputStream input = Files.newInputStream(file)) {
       byte[] bytes = input.readNBytes(BYTES_MAX);
-      return new String(bytes, charset(bytes)).replaceFirst("^\uFEFF", "");
+      String text = new String(bytes, charset(bytes)).replaceFirst("^\uFEFF", "");
+      if (text.contains("\0")) {
+        // Probably UTF-16 without a mark. The content may be a secret, so the error omits it.
+        throw new IOException("the file contains a zero byte: save the file as UTF-8");
+      }
+      return text;
     }
   }
 
-  /** Without a mark, the zero byte in the first character shows UTF-16. */
+  /** The decoder of UTF-16 takes the byte order from the mark. */
   private static Charset charset(byte[] bytes) {
-    if (bytes.length < 2) {
-      return UTF_8;
-    }
-    if (bytes[0] == (byte) 0xff || bytes[1] == 0) {
-      return UTF_16LE;
-    }
-    return bytes[0] == (byte) 0xfe || bytes[0] == 0 ? UTF_16BE : UTF_8;
+    int mark = bytes.length < 2 ? 0 : ByteBuffer.wrap(bytes).getChar();
+    return mark == 0xFEFF || mark == 0xFFFE ? UTF_16 : UTF_8;
   }
 }

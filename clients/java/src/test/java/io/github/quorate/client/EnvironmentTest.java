@@ -66,11 +66,35 @@ class EnvironmentTest {
   @Test
   void tokenFileCanComeFromWindows() throws IOException {
     Path file = directory.resolve("token");
+    var variables = Map.of("QUORATE_TOKEN_FILE", file.toString(), "QUORATE_TOKEN", "other");
+    Files.writeString(file, "abc\r\n");
+    assertEquals("abc", new Environment(variables).token().get());
     for (Charset charset : List.of(UTF_8, UTF_16LE, UTF_16BE)) {
-      for (String mark : List.of("", "\uFEFF")) {
-        Files.writeString(file, mark + "abc\r\n", charset);
-        var variables = Map.of("QUORATE_TOKEN_FILE", file.toString(), "QUORATE_TOKEN", "other");
-        assertEquals("abc", new Environment(variables).token().get());
+      Files.writeString(file, "\uFEFFabc\r\n", charset);
+      assertEquals("abc", new Environment(variables).token().get());
+    }
+  }
+
+  @Test
+  void fileWithAZeroByteIsRefused() throws IOException {
+    Path file = directory.resolve("file");
+    for (byte[] content :
+        List.of(
+            "me:secret".getBytes(UTF_16LE),
+            "me:secret".getBytes(UTF_16BE),
+            "me:secret\0".getBytes(UTF_8),
+            "\uFEFFme:secret\0".getBytes(UTF_16BE),
+            "\uFEFFme:secret".getBytes(Charset.forName("UTF-32LE")))) {
+      Files.write(file, content);
+      var builder =
+          QuorateClient.builder().fromEnv(Map.of("QUORATE_PASSWORD_FILE", file.toString()));
+      for (Exception error :
+          List.of(
+              assertThrows(IllegalArgumentException.class, builder::build),
+              assertThrows(QuorateException.class, new TokenFile(file, "the token file")::get),
+              assertThrows(IOException.class, Tls.ca(file)::read))) {
+        String text = error.getMessage();
+        assertTrue(text.endsWith("save the file as UTF-8") && !text.contains("secret"), text);
       }
     }
   }

@@ -147,7 +147,9 @@ class TlsIT {
   void environmentNamesTheCaTheServerAndTheToken() throws IOException {
     Path ca =
         Files.writeString(
-            directory.resolve("windows.pem"), new String(read("server.pem"), UTF_8), UTF_16LE);
+            directory.resolve("windows.pem"),
+            "\uFEFF" + new String(read("server.pem"), UTF_8),
+            UTF_16LE);
     var variables =
         new HashMap<>(
             Map.of(
