@@ -109,7 +109,7 @@ class FakeServer(grpc.GenericRpcHandler):
         method, handler = self._handlers[call.method]
         is_raw = method.request is bytes
         codec = (bytes, bytes) if is_raw else (method.request.FromString, reply_class(method).SerializeToString)
-        if method in (messages.WATCH, messages.KEEP_ALIVE, messages.STREAM_TREE, messages.REFLECTION, messages.CHANNEL):
+        if method in (messages.WATCH, messages.KEEP_ALIVE, messages.STREAM_TREE, messages.CHANNEL):
             return grpc.stream_stream_rpc_method_handler(handler, *codec)
 
         def record(request, context):

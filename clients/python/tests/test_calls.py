@@ -322,22 +322,6 @@ def test_reply_without_a_header_keeps_the_observed_state(start_fake):
     assert [request.options.min_zxid.zxid for request in server.requests] == [0, 100, 100]
 
 
-@pytest.mark.parametrize(
-    ("status", "text"), [("NOT_FOUND", "ignores tenants"), ("UNAVAILABLE", "cannot check"), ("UNIMPLEMENTED", None)]
-)
-def test_tenant_needs_a_server_that_supports_it(start_fake, status, text):
-    def describe(requests, context):
-        context.abort(grpc.StatusCode[status], "text")
-
-    server = start_fake({messages.REFLECTION: describe, messages.GET: lambda request, context: reply(messages.GET)})
-    with Client(server.address, tenant="red", fail_fast=True) as client:
-        if text is None:
-            client.get("/a")  # the status can be from a proxy, so it shows nothing about the server
-        else:
-            with pytest.raises(QuorateError, match=text):
-                client.get("/a")
-
-
 def test_client_needs_an_address():
     with pytest.raises(QuorateError, match="address"):
         Client([])

@@ -143,16 +143,16 @@ def test_reads_under_the_lock_require_its_state(start_fake):
 
 
 @pytest.mark.usefixtures("in_order")
-def test_old_server_asks_for_an_update_and_another_one_releases(start_fake):
+def test_proxy_without_a_route_is_named_and_another_address_releases(start_fake):
     def lose_reply(request, context):
         context.abort(grpc.StatusCode.UNAVAILABLE, "")
 
-    new = start_fake({**SESSION_HANDLERS, ACQUIRE: lose_reply, RELEASE: lambda *_: reply(RELEASE)})
-    with Client([new.address, start_fake(SESSION_HANDLERS).address]) as client:
-        with pytest.raises(QuorateError, match="update it"):
+    routed = start_fake({**SESSION_HANDLERS, ACQUIRE: lose_reply, RELEASE: lambda *_: reply(RELEASE)})
+    with Client([routed.address, start_fake(SESSION_HANDLERS).address]) as client:
+        with pytest.raises(QuorateError, match="a proxy has no route to LockService"):
             client.session().shared_lock("/lock")
-        eventually(lambda: isinstance(new.requests[-1], RELEASE.request))
-        assert new.requests[-1].hold.sequence == new.requests[-2].options.request_id.sequence
+        eventually(lambda: isinstance(routed.requests[-1], RELEASE.request))
+        assert routed.requests[-1].hold.sequence == routed.requests[-2].options.request_id.sequence
 
 
 def test_try_whose_earlier_call_gave_up_finds_the_lock_held(start_fake):

@@ -1,20 +1,18 @@
-"""Trees as they were: at a real server, and at fake ones that do not confirm the point."""
+"""Trees as they were: at a real server, and at fake ones that fail."""
 
 import asyncio
-import threading
 from datetime import datetime, timedelta, timezone
 
 import grpc
 import limits
 import pytest
-from fake_server import abort, hang, reply
-from waits import WAIT_MAX, eventually
+from fake_server import abort, reply
+from waits import eventually
 
 from quorate_client import Client, NoNode, QuorateError, aio, messages
 from quorate_client.testing import Server
 
 EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
-REFUSAL = "^UNIMPLEMENTED: this server cannot read the past: update the servers$"
 
 
 def read_blocking(address, znodes, **point):
@@ -69,50 +67,14 @@ def test_tree_before_the_history_is_compacted(program, read):
 
 
 @pytest.mark.parametrize(
-    ("point", "repeated"),
-    [
-        ({"at_zxid": 0}, {}),
-        ({"at_time": EPOCH}, {}),
-        ({"at_zxid": 5}, {"at_zxid": 6}),
-        ({"at_time": EPOCH}, {"at_zxid": 0}),
-    ],
-)
-def test_tree_without_confirmation_is_refused(start_fake, read, point, repeated):
-    def tree(requests, context):
-        yield reply(messages.STREAM_TREE, nodes=[{"path": "/a"}], **repeated)
-
-    server = start_fake({messages.STREAM_TREE: tree})
-    znodes = []
-    with pytest.raises(QuorateError, match=REFUSAL):
-        read(server.address, znodes, **point)
-    assert znodes == []
-
-
-def test_refused_stream_is_cancelled(start_fake):
-    cancelled = threading.Event()
-
-    def tree(requests, context):
-        context.add_callback(cancelled.set)
-        yield reply(messages.STREAM_TREE, nodes=[{"path": "/a"}])
-        hang(requests, context)
-
-    server = start_fake({messages.STREAM_TREE: tree})
-    with Client(server.address, timeout=limits.LONG) as client:
-        # The traceback keeps the stream, which would also be closed when it is dropped.
-        with pytest.raises(QuorateError) as refusal:
-            next(client.tree("/a", at_zxid=5))
-        assert cancelled.wait(WAIT_MAX)
-        assert refusal.value.reason == "UNIMPLEMENTED"
-
-
-@pytest.mark.parametrize(
     ("attempts", "expected"),
     [
-        pytest.param([(False, "NO_NODE")], REFUSAL, id="missing at an older server"),
-        pytest.param([(True, "NO_NODE")], "^NO_NODE", id="missing then"),
-        pytest.param([(True, "UNAVAILABLE"), (False, "NO_NODE")], REFUSAL, id="retry at an older server"),
-        pytest.param([(False, "COMPACTED")], "^COMPACTED", id="compacted"),
-        pytest.param([(True, None)], "^PROTOCOL", id="no root and no error"),
+        pytest.param([(1, "NO_NODE")], "^NO_NODE", id="missing then"),
+        pytest.param([(3, "NO_NODE")], "^NO_NODE", id="missing after progress"),
+        pytest.param([(1, "UNAVAILABLE"), (1, "NO_NODE")], "^NO_NODE", id="retry before the root"),
+        pytest.param([(0, "COMPACTED")], "^COMPACTED", id="compacted"),
+        pytest.param([(1, None)], "^PROTOCOL", id="no root and no error"),
+        pytest.param([(0, None)], "^PROTOCOL", id="no response and no error"),
     ],
 )
 def test_errors(start_fake, read, attempts, expected):
@@ -120,8 +82,8 @@ def test_errors(start_fake, read, attempts, expected):
 
     def tree(requests, context):
         received.append(next(requests))
-        confirms, reason = attempts[min(len(received), len(attempts)) - 1]
-        if confirms:
+        empty_responses, reason = attempts[min(len(received), len(attempts)) - 1]
+        for _ in range(empty_responses):
             yield reply(messages.STREAM_TREE, at_zxid=5)
         if reason is not None:
             abort(context, grpc.StatusCode.UNKNOWN, reason)

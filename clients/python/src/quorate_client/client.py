@@ -84,7 +84,7 @@ class Client(Znodes):
             raise QuorateError("BAD_ARGUMENTS", "a client certificate needs both `cert` and `key`")
         runtime, observed = self._runtime_type(), ObservedState()
         tls = Tls(ca, cert, key, server_name)
-        connections = Connections(runtime, parsed, tls, observed, has_tenant=tenant is not None)
+        connections = Connections(runtime, parsed, tls, observed)
         credentials = Credentials(runtime, token, tenant, password)
         settings = timeout, fail_fast, allow_stale_start, require_access
         super().__init__(Calls(Context(runtime, connections, credentials, observed, *settings)))

@@ -14,7 +14,7 @@ from quorate_client.address import Address
 from quorate_client.errors import QuorateError
 from quorate_client.future import Future
 from quorate_client.health import Watchdog
-from quorate_client.messages import HEALTH, REFLECTION, Method
+from quorate_client.messages import HEALTH
 from quorate_client.observed_state import ObservedState
 from quorate_client.race import Dialed, race
 from quorate_client.runtime import Runtime
@@ -38,9 +38,6 @@ Otherwise, a near server that cannot serve would overtake the distant ones again
 SERVER_FAULTS = frozenset({"CONNECTION_LOST", "TIMEOUT", "DEADLINE_EXCEEDED", "UNAVAILABLE"})
 """Reasons that can show that a server cannot serve."""
 
-REFLECTION_REQUEST = b"\x22\x2aquorate.v1.WhoAmIResponse.token_expires_ms"
-"""An encoded `ServerReflectionRequest` for a field that only servers with tokens and tenants have."""
-
 NO_REPLY = frozenset({Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED, Code.INTERNAL, Code.UNKNOWN, Code.CANCELLED})
 """Statuses of the transport or a proxy for a server that does not reply, or not with gRPC."""
 
@@ -57,7 +54,6 @@ class Connections:
         tls: Tls,
         observed: ObservedState,
         *,
-        has_tenant: bool,
         reactor: Reactor | None = None,
     ) -> None:
         """A spare gets the `reactor` of its client, and keeps the order of the addresses."""
@@ -66,7 +62,6 @@ class Connections:
         self._distrusted_until: dict[Address, float] = {}
         self._tls = tls
         self._observed = observed
-        self._has_tenant = has_tenant
         self._lock = threading.RLock()  # a signal handler can make a call while its thread holds the lock
         self._current: Connection | None = None
         self._dialing: Future[Dialed] | None = None
@@ -173,11 +168,9 @@ class Connections:
     async def _dial_route(self, route: Route) -> Dialed:
         connection = Connection(self._reactor, route, self._observed)
         try:
-            status = await self._ask(connection, HEALTH, b"")
+            status = await self._check_health(connection)
             if status.code in NO_REPLY:  # any other status is a reply, too
                 raise ConnectionError(status.message)
-            if self._has_tenant:
-                await self._check_tenant_support(connection)
         except OSError as error:
             connection.retire()
             return str(error)
@@ -186,20 +179,12 @@ class Connections:
             raise
         return connection
 
-    async def _check_tenant_support(self, connection: Connection) -> None:
-        """Rejects servers of the first release. They ignore the tenant, so calls would use znodes outside of it."""
-        status = await self._ask(connection, REFLECTION, REFLECTION_REQUEST)
-        if status.code is Code.NOT_FOUND:
-            raise ConnectionError("the server ignores tenants: update it")
-        if status.code not in (Code.OK, Code.UNIMPLEMENTED):  # a proxy may not pass this question on
-            raise ConnectionError(f"cannot check whether the server supports tenants: {status.message}")
-
-    async def _ask(self, connection: Connection, method: Method, request: bytes) -> Status:
-        """Makes a call of which only the status matters."""
+    async def _check_health(self, connection: Connection) -> Status:
+        """Makes a health check, of which only the status matters."""
         deadline = time.monotonic() + CONNECT_TIMEOUT
-        rpc = connection.open_stream(method, ())
+        rpc = connection.open_stream(HEALTH, ())
         try:
-            rpc.send(request, is_last=True)
+            rpc.send(b"", is_last=True)
             while (remaining := deadline - time.monotonic()) > 0:
                 if await self._runtime.wait_any(rpc.receive(), timeout=remaining) and rpc.status is not None:
                     return rpc.status
@@ -234,10 +219,7 @@ class Connections:
 
     def _create_spare(self) -> Connections:
         *others, latest = self._addresses  # the server of the first connection is known to be reachable
-        addresses, reactor = [latest, *others], self._reactor
-        return Connections(
-            self._runtime, addresses, self._tls, self._observed, has_tenant=self._has_tenant, reactor=reactor
-        )
+        return Connections(self._runtime, [latest, *others], self._tls, self._observed, reactor=self._reactor)
 
     def release(self) -> None:
         """Closes the connection of a spare after its last stream, also one that is still being dialed."""

@@ -57,11 +57,6 @@ def _method(service: str, name: str) -> Method:
     return Method(path, request, request.SerializeToString, reply.FromString, operation)
 
 
-def _raw_method(path: str) -> Method:
-    """Returns a method whose messages are bytes."""
-    return Method(path, bytes, bytes, bytes)
-
-
 def enum_name(message: Message, field: str) -> str:
     """Returns the name of an enum field's value in lower case, without the prefix of the enum: `created`."""
     kind = message.DESCRIPTOR.fields_by_name[field].enum_type
@@ -97,8 +92,8 @@ ACQUIRE = _method("LockService", "Acquire")
 RELEASE = _method("LockService", "Release")
 OBSERVE = _method("LockService", "Observe")
 
-HEALTH = _raw_method("/grpc.health.v1.Health/Check")
-REFLECTION = _raw_method("/grpc.reflection.v1.ServerReflection/ServerReflectionInfo")
+HEALTH = Method("/grpc.health.v1.Health/Check", bytes, bytes, bytes)
+"""Its messages stay encoded: the request is empty, and the client does not read the response."""
 
 ReplyHeader = _message("ReplyHeader")
 RequestOptions = _message("RequestOptions")

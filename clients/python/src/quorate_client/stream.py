@@ -163,10 +163,7 @@ class Stream:
         has_stalled = self._message is not None and (self._server_id != 0 or self._method is not WATCH)
         self.close()
         self.on_failure(error)
-        # Servers of the first release reject a newer token as an unknown request.
-        is_rejected = error.reason == "BAD_ARGUMENTS" and self._newest_token != self._first_token
-        credentials, timeout = self._context.credentials, self._context.timeout
-        if is_rejected or await credentials.try_replace(self._first_token, error, timeout):
+        if await self._context.credentials.try_replace(self._first_token, error, self._context.timeout):
             return QuorateError("CONNECTION_LOST", f"the server rejected a token of the stream: {error}")
         # The server has already waited for a leader, and a session has no time to wait again.
         lacks_leader = error.reason == "UNAVAILABLE" and self._method in (WATCH, KEEP_ALIVE)

@@ -187,25 +187,22 @@ class Znodes(Resource):
         To read the tree as it was, give `at_zxid` or `at_time`. `at_zxid` is the state with all txns up to and
         including that zxid. `at_time` needs a time zone, and is the state after the last txn whose time on the leader's
         clock is not later. You get the znodes that you could read then and may read now. The iteration raises `NoNode`
-        if the znode did not exist then, `COMPACTED` if the server's history does not reach back that far, and
-        `UNIMPLEMENTED` at a server up to 0.1.5.
+        if the znode did not exist then, and `COMPACTED` if the server's history does not reach back that far.
         """
         point = point_in_past(at_zxid, at_time)
         context = self._calls.context
         options, freshness = self._calls.read_options(consistency), Freshness(context.observed)
         request = {"path": path, "with_data": data, "with_acl": acl, "depth_max": depth, "options": options}
-        if point is not None:
-            request[point.field] = point.value
         deadline = time.monotonic() + context.timeout
 
         async def start(wait: float) -> tuple[Stream, Message]:
             stream = await Stream.open(context, messages.STREAM_TREE, deadline - time.monotonic(), wait=wait)
             try:
                 freshness.add_to(options)
-                stream.send(messages.STREAM_TREE.request(**request), is_last=True)
+                stream.send(messages.STREAM_TREE.request(**request, **point), is_last=True)
                 stream.record_call()
-                if point is not None:
-                    return stream, await receive_root(stream, point, context.stall_timeout)
+                if point:
+                    return stream, await receive_root(stream, context.stall_timeout)
                 return stream, await stream.receive_within(context.stall_timeout)
             except BaseException:
                 stream.close()

@@ -20,8 +20,7 @@ async def first_reply(
     except QuorateError as error:
         if error.reason != "UNIMPLEMENTED" or "HTTP API" in error.message:
             raise
-    text = "the server has no LockService: update it, or let the proxy before it pass quorate.v1.LockService on"
-    raise QuorateError("UNIMPLEMENTED", text)
+    raise QuorateError("UNIMPLEMENTED", "a proxy has no route to LockService: let it pass quorate.v1.LockService on")
 
 
 async def call(context: Context, method: Method, request: Message, wait: float = 0) -> Message:

@@ -74,7 +74,7 @@ class Reader:
         try:
             await lock_service.call(self._context, RELEASE, RELEASE.request(hold=hold))
         except QuorateError as error:
-            # During a rolling update, only another server can release the place.
+            # This proxy has no route to `LockService`. Another address may have one.
             if error.reason == "UNIMPLEMENTED" and (connection := connections.usable()):
                 connections.retire(connection)
             raise
