@@ -53,7 +53,7 @@ public final class LeaderWatch implements Iterable<Optional<Leader>>, AutoClosea
       this.latest = Blocking.await(observe(Duration.ZERO, holder -> true));
       upkeep.confirm();
     } catch (QuorateException e) {
-      throw LockAttempt.explainOldServer(e);
+      throw LockAttempt.explainMissingRoute(e);
     }
   }
 

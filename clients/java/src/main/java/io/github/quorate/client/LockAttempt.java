@@ -71,7 +71,7 @@ final class LockAttempt {
     request.setKeepPlace(true).setOwnKeepAlives(true);
     Optional<Lock> lock = join(limits);
     id = id.toBuilder().clearAcknowledgedThrough().build();
-    // At older servers, a waiting call keeps the session alive, even if this process is suspended.
+    // With a short session, the caller also wants to leave a server that hangs sooner.
     request.setWaitMs((int) Math.min(session.timeout().toMillis(), WAIT_MAX_MILLIS));
     while (lock.isEmpty()) {
       lock = acquire(limits);
@@ -106,7 +106,7 @@ final class LockAttempt {
       boolean hasGivenUp = limits.isOver() || e.reason() == Reason.CLOSED;
       isRefused = callsMade == 1 && !e.maybeApplied() && !hasGivenUp;
       leaveInBackground();
-      throw explainOldServer(e);
+      throw explainMissingRoute(e);
     }
   }
 
@@ -143,7 +143,7 @@ final class LockAttempt {
           return;
         }
         if (e.reason() == Reason.UNIMPLEMENTED) {
-          // The client has moved to a server that is not updated yet.
+          // A proxy has no route to LockService, but the znode can be deleted without it.
           new Contender(session, hold.getPath(), new UUID(session.id(), id.getSequence())).leave();
           return;
         }
@@ -152,14 +152,13 @@ final class LockAttempt {
     }
   }
 
-  /** Returns the failure of a call of LockService, with advice if the server lacks this service. */
-  static QuorateException explainOldServer(QuorateException failure) {
+  /** Returns the failure of a call of LockService, with advice if a proxy has no route to it. */
+  static QuorateException explainMissingRoute(QuorateException failure) {
     return failure.reason() == Reason.UNIMPLEMENTED
             && !failure.failure().message().contains("HTTP API")
         ? QuorateException.of(
             Reason.UNIMPLEMENTED,
-            "the server has no LockService: let the proxy before it pass quorate.v1.LockService on,"
-                + " or update the servers")
+            "a proxy has no route to LockService: let it pass quorate.v1.LockService on")
         : failure;
   }
 }

@@ -155,9 +155,8 @@ public final class Options {
    * Reads the tree as it was after all transactions up to and including this zxid. You get the
    * znodes that you could read then and may read now. Not together with {@link #atTime}.
    *
-   * <p>The call fails with {@link NoNodeException} if the znode did not exist then, with {@link
-   * Reason#COMPACTED} if the server's history does not reach back that far, and with {@link
-   * Reason#UNIMPLEMENTED} at a server up to 0.1.5.
+   * <p>The call fails with {@link NoNodeException} if the znode did not exist then, and with {@link
+   * Reason#COMPACTED} if the server's history does not reach back that far.
    */
   public static TreeOption atZxid(long zxid) {
     return RequestFields.of("at_zxid", zxid);

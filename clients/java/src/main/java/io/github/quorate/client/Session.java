@@ -138,7 +138,8 @@ public final class Session implements ZnodeOperations, AutoCloseable {
     try {
       return LockAttempt.exclusive(this, path).takeAtOnce();
     } catch (QuorateException e) {
-      // Callers of this method need no updated server, and expect only a timeout.
+      // With other timeouts, this method works behind a proxy without a route to LockService.
+      // So its callers expect only a timeout.
       throw e.reason() == Reason.UNIMPLEMENTED
           ? QuorateException.of(Reason.TIMEOUT, e.failure().message())
           : e;

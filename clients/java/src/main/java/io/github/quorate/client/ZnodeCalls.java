@@ -10,7 +10,6 @@ import io.github.quorate.client.Options.TreeOption;
 import io.github.quorate.client.internal.Calls;
 import io.github.quorate.client.internal.GrpcFailures;
 import io.github.quorate.client.internal.Messages;
-import io.github.quorate.client.internal.PastTree;
 import io.github.quorate.client.internal.Rpc;
 import io.github.quorate.client.internal.proto.CommonProto;
 import io.github.quorate.client.internal.proto.ZnodeProto.CheckAccessRequest;
@@ -168,12 +167,18 @@ record ZnodeCalls(Calls calls) implements AsyncZnodeOperations {
     Function<CommonProto.RequestOptions, StreamTreeRequest> withOptions =
         common -> request.setOptions(common).build();
     if (hasZxid || hasTime) {
-      return calls.collect(
-          PastTree.rpc(request.build()),
-          withOptions,
-          replies -> PastTree.requireRoot(treeNodes(replies)));
+      return calls.collect(Rpc.STREAM_TREE, withOptions, ZnodeCalls::pastTreeNodes);
     }
     return calls.collect(Rpc.STREAM_TREE, withOptions, ZnodeCalls::treeNodes);
+  }
+
+  /** Responses of the past can lack znodes, but a stream without the root has to fail. */
+  private static List<TreeNode> pastTreeNodes(List<StreamTreeResponse> replies) {
+    List<TreeNode> nodes = treeNodes(replies);
+    if (nodes.isEmpty()) {
+      throw QuorateException.of(Reason.PROTOCOL, "the server has sent a tree without its root");
+    }
+    return nodes;
   }
 
   private static List<TreeNode> treeNodes(List<StreamTreeResponse> replies) {

@@ -25,7 +25,7 @@ final class LockProxy implements AutoCloseable {
     NONE,
     LOST_REPLY,
     HANG,
-    OLD_SERVER
+    NO_ROUTE
   }
 
   /** Each call of LockService takes the next one, if there is one. */
@@ -57,10 +57,10 @@ final class LockProxy implements AutoCloseable {
     var method = call.getMethodDescriptor();
     Fault fault =
         LockServiceGrpc.SERVICE_NAME.equals(method.getServiceName()) ? faults.poll() : null;
-    if (fault == Fault.OLD_SERVER) {
+    if (fault == Fault.NO_ROUTE) {
       call.close(Status.UNIMPLEMENTED, new Metadata());
     }
-    if (fault == Fault.OLD_SERVER || fault == Fault.HANG) {
+    if (fault == Fault.NO_ROUTE || fault == Fault.HANG) {
       return new ServerCall.Listener<>() {};
     }
     call.sendHeaders(new Metadata());

@@ -179,19 +179,19 @@ class LocksIT {
   }
 
   @Test
-  void readerThatMovesToAnOldServerIsToldToUpdateItAndLeavesNoZnode() throws Exception {
-    session.lock("/old");
+  void readerWhoseProxyLosesItsRouteIsToldSoAndLeavesNoZnode() throws Exception {
+    session.lock("/unrouted");
     try (var proxy = new LockProxy(ensemble.addresses()[0]);
         var proxied = patientClient().addresses(proxy.address()).build()) {
       Session own = proxied.openSession(LONG);
       proxy.faults.add(Fault.NONE);
-      proxy.faults.addAll(Collections.nCopies(1_000, Fault.OLD_SERVER));
+      proxy.faults.addAll(Collections.nCopies(1_000, Fault.NO_ROUTE));
       Stream.of(
-              assertFails(Reason.UNIMPLEMENTED, () -> own.sharedLock("/old")),
-              assertFails(Reason.UNIMPLEMENTED, () -> proxied.leader("/old")),
-              assertFails(Reason.TIMEOUT, () -> own.lock("/old", Duration.ZERO)))
-          .forEach(failure -> assertTrue(failure.getMessage().endsWith("update the servers")));
-      awaitContenders("/old", 1);
+              assertFails(Reason.UNIMPLEMENTED, () -> own.sharedLock("/unrouted")),
+              assertFails(Reason.UNIMPLEMENTED, () -> proxied.leader("/unrouted")),
+              assertFails(Reason.TIMEOUT, () -> own.lock("/unrouted", Duration.ZERO)))
+          .forEach(failure -> assertTrue(failure.getMessage().contains("a proxy has no route")));
+      awaitContenders("/unrouted", 1);
     }
   }
 

@@ -3,9 +3,7 @@ package io.github.quorate.client;
 import static io.github.quorate.client.Options.atTime;
 import static io.github.quorate.client.Options.atZxid;
 import static io.github.quorate.client.Waiting.patientClient;
-import static io.github.quorate.client.Waiting.until;
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import com.google.protobuf.Any;
@@ -16,29 +14,22 @@ import io.github.quorate.client.internal.proto.ZnodeProto.StreamTreeRequest;
 import io.github.quorate.client.internal.proto.ZnodeProto.StreamTreeResponse;
 import io.grpc.Status;
 import io.grpc.protobuf.StatusProto;
-import io.grpc.stub.ServerCallStreamObserver;
 import io.grpc.stub.StreamObserver;
 import java.io.IOException;
 import java.time.Instant;
 import java.util.List;
-import java.util.concurrent.CompletionException;
 import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import org.junit.jupiter.api.Test;
 
-/** Trees of the past at servers that do not confirm the point, or that fail. */
+/** Trees of the past at servers that fail. */
 class PastTreeTest {
-  private static final Failure REFUSAL =
-      new Failure(Reason.UNIMPLEMENTED, "this server cannot read the past: update the servers");
-
   /** What a server does with one attempt. */
   private interface Answer extends Consumer<StreamObserver<StreamTreeResponse>> {}
 
   /** Gives its answers in order, and then repeats the last one. */
   private static final class Server extends FakeServer {
     final List<StreamTreeRequest> trees = new CopyOnWriteArrayList<>();
-    final AtomicInteger cancellations = new AtomicInteger();
     private final List<Answer> answers;
 
     Server(Answer... answers) throws IOException {
@@ -52,15 +43,13 @@ class PastTreeTest {
 
     @Override
     public void streamTree(StreamTreeRequest request, StreamObserver<StreamTreeResponse> reply) {
-      var call = (ServerCallStreamObserver<StreamTreeResponse>) reply;
-      call.setOnCancelHandler(cancellations::incrementAndGet);
       int index = Math.min(trees.size(), answers.size() - 1);
       trees.add(request);
       answers.get(index).accept(reply);
     }
   }
 
-  /** Returns a response of a server at zxid 100, without a confirmation. */
+  /** Returns a response of a server at zxid 100. */
   private static StreamTreeResponse.Builder response(String... paths) {
     var response = StreamTreeResponse.newBuilder();
     response.getHeaderBuilder().setClusterId(1).setServerId(1).setZxid(100);
@@ -84,7 +73,7 @@ class PastTreeTest {
     return reply -> reply.onError(StatusProto.toStatusRuntimeException(status.build()));
   }
 
-  private static Answer confirmsZxid5AndFailsWith(Reason reason) {
+  private static Answer sendsNoZnodesAndFailsWith(Reason reason) {
     return reply -> {
       reply.onNext(response().setAtZxid(5).build());
       failsWith(reason).accept(reply);
@@ -102,40 +91,16 @@ class PastTreeTest {
   }
 
   @Test
-  void znodesOfAnOlderServerAreRefused() throws IOException {
-    assertEquals(REFUSAL, failureOf(atZxid(0), completesWith(response("/a"))));
-    assertEquals(REFUSAL, failureOf(atTime(Instant.EPOCH), completesWith(response("/a"))));
+  void missingRootFollowsAResponseWithoutZnodes() throws IOException {
+    Failure failure = failureOf(atZxid(5), sendsNoZnodesAndFailsWith(Reason.NO_NODE));
+    assertEquals(Reason.NO_NODE, failure.reason());
   }
 
   @Test
-  void anotherPointIsNoConfirmation() throws IOException {
-    Answer atZxid6 = completesWith(response("/a").setAtZxid(6));
-    assertEquals(REFUSAL, failureOf(atZxid(5), atZxid6));
-    assertEquals(REFUSAL, failureOf(atTime(Instant.ofEpochMilli(6)), atZxid6));
-  }
-
-  @Test
-  void refusedStreamIsCancelled() throws IOException {
-    try (var server = new Server(reply -> reply.onNext(response("/a").build()));
-        var client = server.connect()) {
-      var call = client.async().tree("/a", atZxid(5));
-      var wrapped = assertThrows(CompletionException.class, call::join);
-      assertEquals(REFUSAL, assertInstanceOf(QuorateException.class, wrapped.getCause()).failure());
-      until(() -> server.cancellations.get() == 1);
-    }
-  }
-
-  @Test
-  void missingZnodeCountsOnlyAfterAConfirmation() throws IOException {
-    assertEquals(REFUSAL, failureOf(atZxid(5), failsWith(Reason.NO_NODE)));
-    Failure confirmed = failureOf(atZxid(5), confirmsZxid5AndFailsWith(Reason.NO_NODE));
-    assertEquals(Reason.NO_NODE, confirmed.reason());
-  }
-
-  @Test
-  void eachAttemptNeedsItsOwnConfirmation() throws IOException {
-    Answer first = confirmsZxid5AndFailsWith(Reason.UNAVAILABLE);
-    assertEquals(REFUSAL, failureOf(atZxid(5), first, failsWith(Reason.NO_NODE)));
+  void failureBeforeTheRootIsRetried() throws IOException {
+    Answer first = sendsNoZnodesAndFailsWith(Reason.UNAVAILABLE);
+    Answer second = sendsNoZnodesAndFailsWith(Reason.NO_NODE);
+    assertEquals(Reason.NO_NODE, failureOf(atZxid(5), first, second).reason());
   }
 
   @Test

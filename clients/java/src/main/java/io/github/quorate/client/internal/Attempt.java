@@ -170,24 +170,6 @@ final class Attempt<Q extends Message, R> extends CompletableFuture<List<R>>
     due = time;
   }
 
-  /** Ends the attempt if its first response lacks the confirmation that the RPC requires. */
-  void checkConfirmation(R first) {
-    Rpc.Confirmation<R> confirmation = rpc.confirmation();
-    if (confirmation != null && !confirmation.isGivenBy().test(first)) {
-      fail(confirmation.refusal(), /* blamesServer= */ false);
-    }
-  }
-
-  /** Ends the attempt with the status of an RPC that has failed before its first response. */
-  void failBeforeResponse(AttemptFailure failure) {
-    Rpc.Confirmation<R> confirmation = rpc.confirmation();
-    if (confirmation != null && failure.reason() == Reason.NO_NODE) {
-      fail(confirmation.refusal());
-    } else {
-      fail(failure);
-    }
-  }
-
   /** Makes the attempt a long poll, before it is sent. */
   void setPoll(LongPoll<R> longPoll) {
     poll = longPoll;

@@ -141,9 +141,6 @@ final class Connection {
                 call.setServerId(header.getServerId());
                 onReply(header);
                 servers.recordAnsweredCall(call.startedAt());
-                if (responses.isEmpty()) {
-                  call.checkConfirmation(response);
-                }
                 responses.add(response);
                 call.offerToPoll(response, delays);
               });
@@ -161,12 +158,7 @@ final class Connection {
         (done, status) -> {
           if (status != null) {
             onError(status);
-            AttemptFailure failure = GrpcFailures.ofStatus(status);
-            if (responses.isEmpty()) {
-              call.failBeforeResponse(failure);
-            } else {
-              call.fail(failure);
-            }
+            call.fail(GrpcFailures.ofStatus(status));
           } else if (responses.isEmpty()) {
             call.fail(AttemptFailure.of(Reason.PROTOCOL, "the server sent no response"));
           } else {

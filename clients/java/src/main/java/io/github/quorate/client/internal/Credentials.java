@@ -65,10 +65,6 @@ public final class Credentials {
     return Metadata.Key.of(name, Metadata.ASCII_STRING_MARSHALLER);
   }
 
-  boolean hasTenant() {
-    return tenant != null;
-  }
-
   /** Returns the present token; null for a client without tokens. */
   @Nullable Token token() {
     return tokens == null ? null : tokens.current();

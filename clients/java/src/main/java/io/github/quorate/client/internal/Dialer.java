@@ -29,13 +29,10 @@ final class Dialer {
   }
 
   private final Settings settings;
-  private final ServerProbe probe;
   private final Delays delays;
 
   Dialer(Settings settings, Delays delays) {
     this.settings = settings;
-    this.probe =
-        settings.credentials().hasTenant() ? ServerProbe.SUPPORTS_TENANTS : ServerProbe.IS_ALIVE;
     this.delays = delays;
   }
 
@@ -44,7 +41,7 @@ final class Dialer {
    * ConnectException}, or with something {@link Unexpected}. Cancelling it closes the connection.
    */
   CompletableFuture<Http2Connection> dial(Address address) {
-    return dial(address, probe::run);
+    return dial(address, ServerProbe::run);
   }
 
   /** Like {@link #dial(Address)}, but accepts any response, even a proxy's that has no server. */

@@ -1,7 +1,6 @@
 package io.github.quorate.client.internal;
 
 import com.google.protobuf.Message;
-import io.github.quorate.client.Reason;
 import io.github.quorate.client.internal.proto.CommonProto.ReplyHeader;
 import io.github.quorate.client.internal.proto.LockProto.AcquireRequest;
 import io.github.quorate.client.internal.proto.LockProto.AcquireResponse;
@@ -62,7 +61,6 @@ import java.util.Objects;
 import java.util.function.BiConsumer;
 import java.util.function.BiFunction;
 import java.util.function.Function;
-import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -70,37 +68,12 @@ import org.jspecify.annotations.Nullable;
  *
  * @param header returns the header of a response
  * @param channelForm null if Channels do not have the operation
- * @param confirmation null if all servers understand the request. Only without a {@code
- *     channelForm}
  */
 public record Rpc<Q extends Message, R>(
     MethodDescriptor<Q, R> method,
     Kind kind,
     Function<R, ReplyHeader> header,
-    @Nullable ChannelForm<Q, R> channelForm,
-    @Nullable Confirmation<R> confirmation) {
-
-  Rpc(
-      MethodDescriptor<Q, R> method,
-      Kind kind,
-      Function<R, ReplyHeader> header,
-      @Nullable ChannelForm<Q, R> channelForm) {
-    this(method, kind, header, channelForm, /* confirmation= */ null);
-  }
-
-  /**
-   * How a server shows that it has understood a field of the request that older servers ignore.
-   * Until it has, neither its responses nor {@link Reason#NO_NODE} are answers to the request.
-   *
-   * @param isGivenBy tests the first response of each attempt, in the network thread
-   * @param refusal replaces an answer without the confirmation
-   */
-  record Confirmation<R>(Predicate<R> isGivenBy, AttemptFailure refusal) {}
-
-  /** Returns the same RPC for a request that the server has to confirm. */
-  Rpc<Q, R> withConfirmation(Confirmation<R> required) {
-    return new Rpc<>(method, kind, header, /* channelForm= */ null, required);
-  }
+    @Nullable ChannelForm<Q, R> channelForm) {
 
   /**
    * How a Channel carries a call.

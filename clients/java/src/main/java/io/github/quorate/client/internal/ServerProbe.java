@@ -8,7 +8,6 @@ import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.UncheckedIOException;
-import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 
@@ -17,47 +16,23 @@ import java.util.concurrent.CompletableFuture;
  * hangs: only a reply shows that the server works.
  */
 final class ServerProbe {
-  /** Any reply is sufficient. */
-  static final ServerProbe IS_ALIVE = new ServerProbe("grpc.health.v1.Health/Check", new byte[0]);
+  private static final MethodDescriptor<byte[], byte[]> HEALTH_CHECK =
+      MethodDescriptor.<byte[], byte[]>newBuilder()
+          .setFullMethodName("grpc.health.v1.Health/Check")
+          .setType(MethodDescriptor.MethodType.SERVER_STREAMING)
+          .setRequestMarshaller(new BytesMarshaller())
+          .setResponseMarshaller(new BytesMarshaller())
+          .build();
 
-  /**
-   * Asks the reflection service for a field that was added together with tokens and tenants.
-   * Servers without this field ignore the tenant, so calls would use znodes outside of the tenant.
-   */
-  static final ServerProbe SUPPORTS_TENANTS =
-      new ServerProbe(
-          "grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
-          fileContainingSymbol("quorate.v1.WhoAmIResponse.token_expires_ms"));
-
-  private final MethodDescriptor<byte[], byte[]> method;
-  private final byte[] request;
-
-  private ServerProbe(String method, byte[] request) {
-    this.method =
-        MethodDescriptor.<byte[], byte[]>newBuilder()
-            .setFullMethodName(method)
-            .setType(MethodDescriptor.MethodType.SERVER_STREAMING)
-            .setRequestMarshaller(new BytesMarshaller())
-            .setResponseMarshaller(new BytesMarshaller())
-            .build();
-    this.request = request;
-  }
-
-  /**
-   * Encodes a {@code ServerReflectionRequest} with the field {@code file_containing_symbol}: the
-   * tag 0x22, which is a quotation mark in ASCII, the length and the symbol.
-   */
-  private static byte[] fileContainingSymbol(String symbol) {
-    return ("\"" + (char) symbol.length() + symbol).getBytes(StandardCharsets.US_ASCII);
-  }
+  private ServerProbe() {}
 
   /**
    * Makes the call. The future fails if the server cannot be used.
    *
    * @param timeout time limit for the server. The caller needs a timer of its own
    */
-  CompletableFuture<Void> run(Channel channel, Duration timeout) {
-    return UnaryCall.send(channel, method, request, timeout, reply -> {})
+  static CompletableFuture<Void> run(Channel channel, Duration timeout) {
+    return send(channel, timeout)
         .handle(
             (done, failure) -> {
               if (failure != null) {
@@ -76,27 +51,21 @@ final class ServerProbe {
    */
   static CompletableFuture<Boolean> responds(
       Http2Connection channel, Duration timeout, Delays delays) {
-    CompletableFuture<Void> end =
-        UnaryCall.send(channel, IS_ALIVE.method, IS_ALIVE.request, timeout, reply -> {});
+    CompletableFuture<Void> end = send(channel, timeout);
     delays.runUnlessDone(end, timeout, () -> end.cancel(true));
     return end.handle((done, failure) -> !end.isCancelled() && channel.isOpen());
   }
 
-  private void check(Status status) {
+  private static CompletableFuture<Void> send(Channel channel, Duration timeout) {
+    return UnaryCall.send(channel, HEALTH_CHECK, new byte[0], timeout, reply -> {});
+  }
+
+  private static void check(Status status) {
     switch (status.getCode()) {
       case UNAVAILABLE, DEADLINE_EXCEEDED, CANCELLED, UNKNOWN, INTERNAL ->
           throw ConnectException.of(status);
-      case UNIMPLEMENTED -> {
-        // The reply of a proxy that does not pass the call on: all servers have both services.
-      }
       default -> {
-        if (this == SUPPORTS_TENANTS) {
-          throw new ConnectException(
-              status.getCode() == Status.Code.NOT_FOUND
-                  ? "the server ignores tokens and tenants: update it"
-                  : "cannot check whether the server supports tenants: "
-                      + GrpcFailures.describe(status));
-        }
+        // Any other status is a reply, such as that of a proxy that does not pass health checks on.
       }
     }
   }

@@ -9,7 +9,6 @@ import io.github.quorate.client.internal.proto.WatchServiceGrpc;
 import io.grpc.stub.ClientCallStreamObserver;
 import io.grpc.stub.ClientResponseObserver;
 import java.time.Duration;
-import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
@@ -26,7 +25,6 @@ final class WatchRpc
   private final Transport transport;
   private final Credentials credentials;
   private final Connection connection;
-  private @Nullable Token firstToken;
   private @Nullable Token token;
   private @Nullable ClientCallStreamObserver<WatchRequest> requests;
   private volatile int serverId;
@@ -49,8 +47,7 @@ final class WatchRpc
   }
 
   void start(WatchCreate create) {
-    firstToken = credentials.token();
-    token = firstToken;
+    token = credentials.token();
     connection.servers().add(this);
     WatchServiceGrpc.newStub(credentials.authorize(connection, token)).watch(this);
     send(WatchRequest.newBuilder().setCreate(create));
@@ -135,11 +132,7 @@ final class WatchRpc
       // Not in this thread: the token function can block for ever.
       return credentials.awaitOtherToken(rejected, transport.executor());
     }
-    // Servers of the first release reject the request with a newer token. The next RPC begins with
-    // that token.
-    boolean isUnknownRequest =
-        reason == Reason.BAD_ARGUMENTS && !Objects.equals(rejected, firstToken);
-    return CompletableFuture.completedFuture(isUnknownRequest);
+    return CompletableFuture.completedFuture(false);
   }
 
   @Override

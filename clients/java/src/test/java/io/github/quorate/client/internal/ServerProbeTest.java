@@ -64,7 +64,7 @@ class ServerProbeTest {
     }
   }
 
-  private static boolean accepts(ServerProbe probe, Status.Code code) throws IOException {
+  private static boolean accepts(Status.Code code) throws IOException {
     var any = new InetSocketAddress(InetAddress.getLoopbackAddress(), 0);
     Server server =
         NettyServerBuilder.forAddress(any)
@@ -76,7 +76,7 @@ class ServerProbeTest {
                 "127.0.0.1", server.getPort(), InsecureChannelCredentials.create())
             .build();
     try {
-      CompletableFuture<Void> result = probe.run(channel, LONG);
+      CompletableFuture<Void> result = ServerProbe.run(channel, LONG);
       return result.handle((done, failure) -> failure == null).join();
     } finally {
       channel.shutdownNow();
@@ -86,16 +86,14 @@ class ServerProbeTest {
 
   @ParameterizedTest
   @CsvSource({
-    "OK, true, true",
-    "UNIMPLEMENTED, true, true",
-    "NOT_FOUND, true, false",
-    "RESOURCE_EXHAUSTED, true, false",
-    "PERMISSION_DENIED, true, false",
-    "UNAVAILABLE, false, false",
+    "OK, true",
+    "UNIMPLEMENTED, true",
+    "NOT_FOUND, true",
+    "RESOURCE_EXHAUSTED, true",
+    "PERMISSION_DENIED, true",
+    "UNAVAILABLE, false",
   })
-  void statusDecidesIfTheServerIsUsed(Status.Code code, boolean isAlive, boolean supportsTenants)
-      throws IOException {
-    assertEquals(isAlive, accepts(ServerProbe.IS_ALIVE, code));
-    assertEquals(supportsTenants, accepts(ServerProbe.SUPPORTS_TENANTS, code));
+  void statusDecidesIfTheServerIsUsed(Status.Code code, boolean isUsed) throws IOException {
+    assertEquals(isUsed, accepts(code));
   }
 }
