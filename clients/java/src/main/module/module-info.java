@@ -5,6 +5,7 @@ open module io.github.quorate.client {
   requires io.grpc.protobuf;
   requires io.grpc.stub;
   requires com.google.common;
+  requires com.google.gson;
   requires com.google.protobuf;
   requires org.slf4j;
   requires static org.jspecify;

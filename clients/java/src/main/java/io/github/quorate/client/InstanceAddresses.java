@@ -1,7 +1,10 @@
 package io.github.quorate.client;
 
+import com.google.gson.JsonObject;
+import com.google.gson.JsonParseException;
+import com.google.gson.JsonParser;
+import com.google.gson.JsonPrimitive;
 import io.github.quorate.client.internal.Address;
-import io.github.quorate.client.internal.JsonFields;
 import io.grpc.EquivalentAddressGroup;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
@@ -33,20 +36,34 @@ final class InstanceAddresses {
   /** Parses {@code host:port} or Curator's JSON. Errors omit the data, which could be a secret. */
   static Address parse(String data) {
     String text = data.strip();
-    if (text.startsWith("{")) {
-      Map<String, String> fields = JsonFields.of(text);
-      if ("false".equals(fields.get("enabled"))) {
-        throw new IllegalArgumentException("it is disabled");
-      }
-      String host = fields.getOrDefault("address", "");
-      String port = fields.getOrDefault("port", fields.getOrDefault("sslPort", ""));
-      text = (host.contains(":") && !host.startsWith("[") ? "[" + host + "]" : host) + ":" + port;
-    }
-    Matcher address = ADDRESS.matcher(text);
+    Matcher address = ADDRESS.matcher(text.startsWith("{") ? curatorAddress(text) : text);
     if (!address.matches()) {
       throw new IllegalArgumentException("its data is neither host:port nor Curator's JSON");
     }
     return Address.parse(address.group(1), /* encryptedByDefault= */ false);
+  }
+
+  private static String curatorAddress(String json) {
+    JsonObject instance;
+    try {
+      instance = JsonParser.parseString(json).getAsJsonObject();
+    } catch (JsonParseException e) {
+      // Without the cause, whose message quotes the data.
+      throw new IllegalArgumentException("its data is not valid JSON");
+    }
+    if (field(instance, "enabled").equals(Optional.of("false"))) {
+      throw new IllegalArgumentException("it is disabled");
+    }
+    String host = field(instance, "address").orElse("");
+    String port = field(instance, "port").or(() -> field(instance, "sslPort")).orElse("");
+    return (host.contains(":") && !host.startsWith("[") ? "[" + host + "]" : host) + ":" + port;
+  }
+
+  /** Returns nothing for null, an array or an object. */
+  private static Optional<String> field(JsonObject object, String name) {
+    return object.get(name) instanceof JsonPrimitive value
+        ? Optional.of(value.getAsString())
+        : Optional.empty();
   }
 
   /** Can block, because it looks names up. */

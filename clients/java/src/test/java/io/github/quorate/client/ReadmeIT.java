@@ -106,8 +106,7 @@ class ReadmeIT {
   private static String runtimeLibraries() throws IOException {
     return Stream.of(Files.readString(LIBRARIES).split(File.pathSeparator))
         .filter(
-            library ->
-                !library.matches(".*(junit|gson|slf4j-simple|grpc-netty|grpc-core|grpc-util).*"))
+            library -> !library.matches(".*(junit|slf4j-simple|grpc-netty|grpc-core|grpc-util).*"))
         .collect(Collectors.joining(File.pathSeparator));
   }
 }

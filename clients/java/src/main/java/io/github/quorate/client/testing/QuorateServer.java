@@ -2,15 +2,18 @@ package io.github.quorate.client.testing;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import com.google.gson.Gson;
+import com.google.gson.JsonParseException;
+import com.google.gson.reflect.TypeToken;
 import io.github.quorate.client.QuorateClient;
 import io.github.quorate.client.SessionExpiredException;
-import io.github.quorate.client.internal.JsonFields;
 import io.github.quorate.client.internal.ServerLog;
 import java.io.IOException;
 import java.io.StringWriter;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
@@ -102,7 +105,7 @@ public final class QuorateServer
     var lines = new LinkedBlockingQueue<String>();
     inThread(() -> lines.add(server.inputReader(UTF_8).lines().findFirst().orElse("")));
     String line = lines.poll(START_SECONDS, TimeUnit.SECONDS);
-    Map<String, String> found = JsonFields.of(line == null ? "" : line);
+    Map<String, String> found = parseAddresses(line);
     if (!found.containsKey("grpc")) {
       // Unlike the method of Process, this one leaves the log readable.
       server.toHandle().destroyForcibly();
@@ -112,6 +115,17 @@ public final class QuorateServer
               .formatted(program(), line == null ? " within " + START_SECONDS + " s" : "", errors));
     }
     return found;
+  }
+
+  /** Returns no addresses if the program has printed nothing, or something else. */
+  private static Map<String, String> parseAddresses(@Nullable String line) {
+    try {
+      Map<String, String> parsed =
+          new Gson().fromJson(line, new TypeToken<Map<String, String>>() {}.getType());
+      return Objects.requireNonNullElse(parsed, Map.of());
+    } catch (JsonParseException e) {
+      return Map.of();
+    }
   }
 
   /** Logs the standard error of the server until it ends. {@code errors} gets its beginning. */
