@@ -1,4 +1,4 @@
-# `tests/run` lints the API's definitions and compares them with the released ones in `tests/released/proto`.
+# `tests/run` lints the API's definitions and compares them with those of the previous release.
 version: v2
 lint:
   use:
@@ -7,6 +7,8 @@ lint:
 breaking:
   use:
     - FILE
-  except:
-    # The released files have no `go_package`. Adding it changes nothing on the wire.
-    - FILE_SAME_GO_PACKAGE
+    - FIELD_NO_DELETE_UNLESS_NUMBER_RESERVED
+  # No program is compiled against the messages between servers, so what no supported release sends can go.
+  ignore_only:
+    FIELD_NO_DELETE: [quorate/peer]
+    MESSAGE_NO_DELETE: [quorate/peer]

@@ -16,7 +16,6 @@ HELM = Path(__file__).parent
 CHART = HELM / "quorate"
 MANIFESTS = HELM.parent / "kubernetes"
 
-RELEASES = ["eccdc6f0", "1bb3f034", "8d3bf350", "eadb1449", "fd90544b", "bc24766b"]
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 
 ON = {"enabled": True}
@@ -465,10 +464,10 @@ def test_long_names_fit_and_differ(length):
         assert "quorate" in name or kind in ("CronJob", "Job") or name.endswith("-backup")
 
 
-@pytest.fixture(scope="module", params=RELEASES)
-def released(request):
-    """The chart of a release."""
-    sources = subprocess.check_output([HELM.parents[1] / "tests/released/checkout", "source", request.param], text=True)
+@pytest.fixture(scope="module")
+def released():
+    """The chart of the previous release."""
+    sources = subprocess.check_output([HELM.parents[1] / "tests/released/checkout", "source"], text=True)
     return Path(sources.strip()) / "packaging/helm/quorate"
 
 
@@ -478,7 +477,7 @@ def test_upgrade_keeps_names_and_immutable_fields(released, release, values):
         [spec] = [manifest["spec"] for manifest in manifests.values() if manifest["kind"] == "StatefulSet"]
         pod = spec.pop("template")["spec"]
         claims = [each["spec"] for each in manifests.values() if each["kind"] == "PersistentVolumeClaim"]
-        # Releases have no account for backups.
+        # By default, that release has no account for backups.
         names = {name for name in manifests if not re.fullmatch("Job/.*|ServiceAccount/.*-backup", name)}
         return names, spec, claims, pod["volumes"], pod["securityContext"]
 

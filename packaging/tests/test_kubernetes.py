@@ -21,7 +21,6 @@ from conftest import PROGRAM, REPOSITORY, build_image
 from containers import run, wait_until
 
 CHART = "packaging/helm/quorate"
-RELEASE = "bc24766b"
 RELEASED_IMAGE = "quorate:0.1.7"
 # Less than a pod takes to come back, and more than an election.
 PAUSE_MAX_SECONDS = 8
@@ -215,7 +214,7 @@ class Ensemble:
 def released(docker: None) -> Path:
     """The chart of the last release, whose image is built here."""
     checkout = REPOSITORY / "tests/released/checkout"
-    sources, program = (Path(run(checkout, kind, RELEASE).strip()) for kind in ("source", "program"))
+    sources, program = (Path(run(checkout, kind).strip()) for kind in ("source", "program"))
     build_image(RELEASED_IMAGE, sources, program)
     return sources / CHART
 

@@ -85,7 +85,7 @@ async fn drop_follower(ensemble: &Ensemble, leader: u8, follower: u8) {
 }
 
 /// Takes more snapshots than a server keeps, so that it purges the log before them.
-pub(super) async fn purge_log(client: &Client) {
+pub(crate) async fn purge_log(client: &Client) {
     for _ in 0..4 {
         client.set("/purged", "").upsert().await.unwrap();
         drop(client.snapshot().await.unwrap());

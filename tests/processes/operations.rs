@@ -7,6 +7,6 @@ mod manual;
 mod metrics;
 mod monitoring;
 mod reconfiguration;
-mod released;
+pub(crate) mod released;
 pub(crate) mod startup;
 mod traces;

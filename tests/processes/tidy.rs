@@ -168,9 +168,7 @@ fn each_binding_and_assignment_has_its_own_statement() {
         (format!(r"{left}\({text}\)[;,]"), "let (a, b) = (f(x), y);"),
         (format!(r"{left}Default::default\(\)[;,]"), "(self.a, self.b) = Default::default();"),
     ];
-    let mut files = sources("rs");
-    files.retain(|file| !file.path.starts_with("tests/released/"));
-    assert_without(&idioms, &files, "write one statement for each variable, or use `mem::swap`");
+    assert_without(&idioms, &sources("rs"), "write one statement for each variable, or use `mem::swap`");
 }
 
 #[test]

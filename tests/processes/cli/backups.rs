@@ -83,7 +83,7 @@ fn backup_during_writes_is_the_exact_state_at_one_zxid() {
     cli.run_ok(&["backup", file.to_str().unwrap()]);
     let state = read_state(&file);
     assert_eq!(cli.json(&["status"])["digest"], format!("{:032x}", state.digest()));
-    // A backup through the HTTP API lacks the id of the timeline, which programs of the first release cannot read.
+    // A backup through the HTTP API lacks the id of the timeline.
     let by_http = runtime().block_on(server.rest().get("/v1/cluster/snapshot")).unwrap();
     let by_http = decode_snapshot([by_http.body]);
     assert_eq!((by_http.timeline(), by_http.applied()), (None, state.applied()));

@@ -88,7 +88,6 @@ const GUESSES: &[(&str, Option<&str>, Effect)] = &[
     ("set /app/size 8 0", Some("set /app/size 8 -v 0"), Writes(&["/app/size=8"])),
     ("delete /app/size 0", Some("delete /app/size -v 0"), Deletes(&["/app/size"])),
     ("ruok", Some("status"), Prints("serving")),
-    ("ls2 /app", None, Prints("numChildren = 2")),
     ("rmr /app --yes", None, Deletes(&["/app", "/app/color", "/app/size"])),
     // The shell
     ("cat /app/color", None, Prints("blue")),

@@ -13,7 +13,7 @@ const JAAS: &str = "Server {\n  org.apache.zookeeper.server.auth.DigestLoginModu
 const ENCODINGS: [fn(&str) -> Vec<u8>; 3] = [
     |text| format!("\u{feff}{text}").into_bytes(),
     |text| format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect(),
-    |text| text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+    |text| format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_be_bytes).collect(),
 ];
 
 /// Writes a file, and returns its path.

@@ -269,10 +269,10 @@ async fn strict_consumers_outlast_all_faults_in_any_order() {
 }
 
 #[tokio::test]
-#[ignore = "needs a released program: tests/run --long fault-scenarios"]
+#[ignore = "needs the released program: tests/run --long fault-scenarios"]
 async fn strict_consumers_of_released_servers_outlast_all_faults() {
     let all = [&REFUSALS[..], &DETOURS, &OUTAGES, &[RollingRestart, RestoredBackup]].concat();
-    check(1, Some(released_binary("bc24766b")), &all).await;
+    check(1, Some(released_binary()), &all).await;
 }
 
 #[tokio::test]

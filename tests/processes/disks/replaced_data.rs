@@ -90,13 +90,13 @@ async fn check_tags(arguments: &[&str]) {
         assert_eq!(
             get_if_none_match(&rest, "/v1/znodes/a", &format!("\"{}\"", old.mzxid)).await,
             StatusCode::OK,
-            "a tag in the format of the first release matches"
+            "a tag without the timeline matches"
         );
         assert_eq!(get_if_none_match(&rest, "/v1/acls/a", &old.acl_tag).await, StatusCode::OK);
         assert_eq!(put(&rest, "blind", &[("if-match", &old.tag)]).await, StatusCode::PRECONDITION_FAILED);
         assert_eq!(resume(&rest, &old.event_id).await, "reset");
         assert_eq!(resume(&rest, &new.event_id).await, "bookmark");
-        assert_eq!(resume(&rest, &new.mzxid).await, "reset", "an id in the format of the first release matches");
+        assert_eq!(resume(&rest, &new.mzxid).await, "reset", "an id without the timeline matches");
         let from = async |id: &str| rest.get(&format!("/v1/watch?path=/a&wait=1ms&from={id}")).await.unwrap();
         assert_eq!(from(&old.event_id).await.reason(), "COMPACTED");
         assert_eq!(from(&new.event_id).await.status, StatusCode::OK);

@@ -1,28 +1,21 @@
 //! A server with the disk of an earlier ensemble of the same name. In each order of starts, the two others serve their
 //! own data, and the foreign server keeps its data and says what to do. All data directories are mount points.
 
-use std::path::PathBuf;
-
 use quorate_tests::harness::{Server, ServerOptions, released_binary, wait};
 
 use super::{client_of, problems, purge_log, read, wait_for_problem};
 use crate::operations::advice::{
     command, commands_of_page, expect_ensemble_with, lose_disk, run, set_aside_as_advised, wait_for_status,
 };
+use crate::operations::released::{WITHOUT_FOUNDING_IDS, copy_disks};
 use crate::operations::startup::Configuration;
 
 const STRAY: usize = 3;
 
-/// Starts a server with a released program, or else with the one under test.
-fn start_program(configuration: &Configuration, id: usize, program: Option<PathBuf>, arguments: &[&str]) -> Server {
-    Server::start_with(ServerOptions { program, ..configuration.options(id, &id.to_string(), arguments) })
-}
-
 /// Leaves `/key = new` on servers 1 and 2. The foreign server has `old`, higher zxids, and not the start of its log.
-async fn found_twice(first_program: Option<PathBuf>) -> Configuration {
+async fn found_twice() -> Configuration {
     let configuration = Configuration::on_mount_points();
-    let mut old =
-        [1, 2, STRAY].map(|id| start_program(&configuration, id, first_program.clone(), &["--segment-bytes", "1MiB"]));
+    let mut old = [1, 2, STRAY].map(|id| configuration.start_member(id, &id.to_string(), &["--segment-bytes", "1MiB"]));
     let client = client_of(&old[2]);
     client.create("/key", "old").await.unwrap();
     for id in [1, 2, 3] {
@@ -36,16 +29,20 @@ async fn found_twice(first_program: Option<PathBuf>) -> Configuration {
     for server in &old[..2] {
         lose_disk(server);
     }
-    let mut new = [1, 2].map(|id| start_program(&configuration, id, None, &["--initialize"]));
+    found_without_the_stray(&configuration).await;
+    configuration
+}
+
+async fn found_without_the_stray(configuration: &Configuration) {
+    let mut new = [1, 2].map(|id| configuration.start_member(id, &id.to_string(), &["--initialize"]));
     client_of(&new[0]).create("/key", "new").await.unwrap();
     for server in &mut new {
         server.kill();
     }
-    configuration
 }
 
 async fn check(order: [usize; 3]) {
-    check_starts(&found_twice(None).await, order).await;
+    check_starts(&found_twice().await, order).await;
 }
 
 async fn check_starts(configuration: &Configuration, order: [usize; 3]) {
@@ -108,7 +105,7 @@ async fn foreign_server_that_starts_last_is_refused() {
 
 #[tokio::test]
 async fn operator_chooses_by_the_founding_if_a_further_disk_is_lost() {
-    let configuration = found_twice(None).await;
+    let configuration = found_twice().await;
     run("rm -r DATA_DIR/*", &configuration.data_dir("2"));
     let mut servers = [1, 2, STRAY].map(|id| configuration.start(id));
     let statuses = servers.each_ref().map(|server| wait_for_status(server, "no founding has a majority"));
@@ -139,17 +136,19 @@ async fn operator_chooses_by_the_founding_if_a_further_disk_is_lost() {
 }
 
 #[tokio::test]
-#[ignore = "needs a released program: tests/run --long updates"]
-async fn disk_of_a_release_without_founding_ids_is_refused() {
+async fn disk_without_a_founding_id_is_refused() {
     for order in [[STRAY, 2, 1], [1, STRAY, 2], [1, 2, STRAY]] {
-        check_starts(&found_twice(Some(released_binary("8d3bf350"))).await, order).await;
+        let configuration = Configuration::on_mount_points();
+        copy_disks(WITHOUT_FOUNDING_IDS, &[STRAY], &configuration);
+        found_without_the_stray(&configuration).await;
+        check_starts(&configuration, order).await;
     }
 }
 
 #[tokio::test]
-#[ignore = "needs a released program: tests/run --long updates"]
+#[ignore = "needs the released program: tests/run --long updates"]
 async fn way_back_to_a_release_leaves_no_foreign_disk() {
-    let earlier = released_binary("8d3bf350");
+    let earlier = released_binary();
     let configuration = Configuration::on_mount_points();
     let mut servers = [1, 2, 3].map(|id| configuration.start(id));
     client_of(&servers[0]).create("/key", "kept").await.unwrap();
@@ -164,7 +163,9 @@ async fn way_back_to_a_release_leaves_no_foreign_disk() {
         server.stop();
         follow("Stop all servers", server);
     }
-    let servers = [1, 2, 3].map(|id| start_program(&configuration, id, Some(earlier.clone()), &["--initialize"]));
+    let options = |id: usize| configuration.options(id, &id.to_string(), &["--initialize"]);
+    let servers =
+        [1, 2, 3].map(|id| Server::start_with(ServerOptions { program: Some(earlier.clone()), ..options(id) }));
     client_of(&servers[0]).sync().await.unwrap();
     follow("once with `--initialize`", &servers[0]);
     expect_ensemble_with(&servers, "kept").await;

@@ -10,7 +10,7 @@
 //! | `other_apis` | clients over HTTP and ZooKeeper's protocol, and event streams |
 //! | `journal` | the recorded requests |
 //! | `rolling` | rolling restarts and replacements |
-//! | `updates` | rolling updates from released versions |
+//! | `updates` | rolling updates from the previous release |
 //! | `watchers` | watches of all changes |
 //! | `replay` | the checker that repeats the history on a model, in the order of zxids |
 //! | `deletes` | the matching of deletes to txns, for `replay` |
@@ -96,7 +96,7 @@ struct RunHistory {
     base: Model,
     entries: Vec<Entry>,
     watched: Vec<WatchedChanges>,
-    other_apis: Option<OtherApis>,
+    other_apis: OtherApis,
     /// A time after the last request, by the journal's logical clock.
     end: u64,
     shared: Shared,
@@ -162,7 +162,6 @@ impl Storm {
         let Storm { name, voters, observers, spares, request_timeout, is_impatient, program, environment } = self;
         let mut random = Random::new(name);
         let arguments = ARGUMENTS.map(str::to_owned).to_vec();
-        let is_released = program.is_some();
         let options = EnsembleOptions {
             voters,
             observers,
@@ -185,7 +184,7 @@ impl Storm {
             ensemble.client(&servers).request_timeout(request_timeout).build()
         };
 
-        let (base, after) = prepare(&client(&ensemble, &founders), is_released).await;
+        let (base, after) = prepare(&client(&ensemble, &founders)).await;
         let (last_zxid_sender, last_zxid) = watch::channel(None);
         let watching: Vec<_> = (0..WATCHERS)
             .map(|watcher| {
@@ -196,11 +195,10 @@ impl Storm {
             .collect();
         let journal = Journal::default();
         let shared = Shared::new(Instant::now());
-        // Released programs have faults of their own in these APIs.
-        let other_apis = (!is_released).then(|| OtherApis::start(&ensemble, after));
+        let other_apis = OtherApis::start(&ensemble, after);
         let recording = |number| RecordingClient::new(client_from(number), number, journal.clone());
         let mut clients: Vec<_> = Workload::ALL.into_iter().zip((0..).map(recording)).collect();
-        for plain in other_apis.iter().flat_map(|apis| apis.clients(&ensemble)) {
+        for plain in other_apis.clients(&ensemble) {
             clients.push((Workload::Register, recording(clients.len()).through(plain)));
         }
         let client_count = clients.len();
@@ -272,9 +270,7 @@ impl RunHistory {
         let moved: u32 = watched.iter().map(|watcher| watcher.moved).sum();
         let began = Instant::now();
         let txns = watchers::merge(watched);
-        if let Some(other_apis) = other_apis {
-            other_apis.check_events(&txns).await;
-        }
+        other_apis.check_events(&txns).await;
         let (model, replayed) = replay::replay(base, &entries, &txns);
         check_final_states(&ensemble, &model).await;
         let ordered = replay::check_order(&entries);
@@ -309,7 +305,7 @@ fn storm_duration() -> Duration {
 }
 
 /// Creates the znodes that the workloads need. Returns a model with the same state, and the last zxid.
-async fn prepare(client: &Client, is_released: bool) -> (Model, u64) {
+async fn prepare(client: &Client) -> (Model, u64) {
     let mut model = Model::new();
     let mut write = |op: Update, zxid: u64, wall_ms: i64| {
         let request = quorate_simulation::model::UpdateRequest {
@@ -327,7 +323,7 @@ async fn prepare(client: &Client, is_released: bool) -> (Model, u64) {
     let config = wait::until("the configuration", async || {
         let found = client.get(quorate_tree::CONFIG).await.unwrap();
         let has_version = found.data.as_ref().is_some_and(|text| !text.ends_with(b"version=0"));
-        (found.stat.data_length > 0 && (has_version || is_released)).then_some(found)
+        (found.stat.data_length > 0 && has_version).then_some(found)
     })
     .await;
     let text = config.data.unwrap_or_default();

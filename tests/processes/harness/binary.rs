@@ -42,14 +42,14 @@ pub fn quorate_command() -> Command {
     command
 }
 
-/// The program of a release, which `tests/released/checkout` finds, or builds at the first call.
+/// The program of the previous release, which `tests/released/checkout` finds, or builds at the first call.
 ///
 /// # Panics
 /// If the build fails.
 #[must_use]
-pub fn released_binary(release: &str) -> PathBuf {
+pub fn released_binary() -> PathBuf {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../released/checkout");
-    let output = Command::new(script).args(["program", release]).output().expect("the script runs");
+    let output = Command::new(script).arg("program").output().expect("the script runs");
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "the released program cannot be built: {stderr}");
     PathBuf::from(String::from_utf8_lossy(&output.stdout).trim_end())

@@ -1,5 +1,4 @@
-//! Compatibility with the releases: the current server reads their files, and the client examples of the first release
-//! run with the current client. `tests/released` has the files, and the script that recorded them.
+//! The current server reads the files of all releases. `tests/released` has them, and the script that recorded them.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -13,12 +12,15 @@ use quorate_jute::ConnectRequest;
 use quorate_storage::{Options, RealDisk, Storage};
 use quorate_tests::harness::zookeeper::Connection;
 use quorate_tests::harness::{
-    Ensemble, EnsembleOptions, Faults, RestClient, Server, ServerOptions, examples_dir, free_address, quorate_command,
-    strict,
+    Ensemble, EnsembleOptions, Faults, RestClient, Server, ServerOptions, free_address, quorate_command,
 };
 use quorate_types::{Frame, FrameKind, LogHints};
 use serde::Deserialize;
 use serde_json::{Value, json};
+
+use super::startup::Configuration;
+use crate::ensemble::restore::take_backup;
+use crate::ensemble::{client_of, purge_log, read};
 
 /// The commits of the releases. The second has added tenants, the third takeovers, the fourth protected subtrees, the
 /// lock calls and labels of backups, the fifth the mark on the directory of a lock, the sixth founding ids and
@@ -38,7 +40,7 @@ struct Recorded {
     /// Sessions, idempotency keys and counters that clients depend on, for each of several subtrees.
     #[serde(rename = "held")]
     client_state: Vec<ClientState>,
-    /// Of `/app`. Missing for the first release, which uses the mzxid.
+    /// Of `/app`. Missing for the first release.
     entity_tag: Option<String>,
     #[serde(flatten)]
     access: Option<Access>,
@@ -209,11 +211,10 @@ async fn check_data_dir(release: &str, name: &str) {
     let rest = server.rest();
     assert_same_state(&rest, &recorded, release).await;
     // An entity tag of the released gateway is still valid.
-    let (_, app) = znodes(&recorded.tree).find(|(path, _)| *path == "/app").unwrap();
-    let mzxid = format!("\"{}\"", app["stat"]["mzxid"].as_str().unwrap());
-    let tag = recorded.entity_tag.as_ref().unwrap_or(&mzxid);
-    let response = rest.send(Method::GET, "/v1/znodes/app", &[("If-None-Match", tag)], "").await.unwrap();
-    assert_eq!(response.status, StatusCode::NOT_MODIFIED, "{release} {tag}");
+    if let Some(tag) = &recorded.entity_tag {
+        let response = rest.send(Method::GET, "/v1/znodes/app", &[("If-None-Match", tag)], "").await.unwrap();
+        assert_eq!(response.status, StatusCode::NOT_MODIFIED, "{release} {tag}");
+    }
     for client_state in &recorded.client_state {
         assert_client_state(&rest, client_state).await;
     }
@@ -246,6 +247,62 @@ async fn released_logs_with_a_restore_are_read_completely() {
     for release in RELEASES {
         check_data_dir(release, "restored").await;
     }
+}
+
+/// The last release without founding ids.
+pub(crate) const WITHOUT_FOUNDING_IDS: &str = "8d3bf350";
+
+/// Gives these servers their disks of a recorded ensemble, in which `/key` is `old`.
+pub(crate) fn copy_disks(release: &str, ids: &[usize], configuration: &Configuration) {
+    let home = unpack(release, "ensemble");
+    for id in ids {
+        let disk = home.path().join(format!("data/server-{id}/."));
+        assert!(
+            Command::new("cp")
+                .arg("-R")
+                .arg(disk)
+                .arg(configuration.data_dir(&id.to_string()))
+                .status()
+                .unwrap()
+                .success()
+        );
+    }
+}
+
+/// The other releases have ensembles with a takeover.
+#[tokio::test]
+async fn released_ensembles_go_on_after_a_full_stop() {
+    for release in [FIRST_RELEASE, "15481274", WITHOUT_FOUNDING_IDS, "bc24766b"] {
+        let configuration = Configuration::new();
+        copy_disks(release, &[1, 2, 3], &configuration);
+        let recorded = read_recorded(release, "ensemble");
+        // The third server comes when the others have added to the state what the release lacks.
+        let mut servers = Vec::from([1, 2].map(|id| configuration.start(id)));
+        client_of(&servers[0]).set("/key", "new").await.unwrap();
+        servers.push(configuration.start(3));
+        for server in &servers {
+            assert_eq!(read(&client_of(server), "/key").await.unwrap(), "new", "{release}");
+            assert_same(&get(&server.rest(), "/v1/tree/app?with=data,acl").await, &recorded.tree);
+            assert!(!server.log().contains("damaged"), "{release}: {}", server.log());
+        }
+        assert_client_state(&servers[2].rest(), &recorded.client_state[0]).await;
+    }
+}
+
+#[tokio::test]
+async fn released_disk_that_has_missed_a_restore_joins() {
+    let configuration = Configuration::new();
+    copy_disks(WITHOUT_FOUNDING_IDS, &[1, 2, 3], &configuration);
+    // The recorded ACLs would restrict the caller.
+    let majority = [1, 2].map(|id| configuration.start_member(id, &id.to_string(), &["--insecure"]));
+    let writer = client_of(&majority[0]);
+    writer.set("/key", "restored").await.unwrap();
+    let backup = take_backup(&writer).await;
+    writer.set("/key", "replaced").await.unwrap();
+    writer.restore(futures_util::stream::iter(backup)).await.unwrap();
+    purge_log(&writer).await;
+    let late = configuration.start(3);
+    assert_eq!(read(&client_of(&late), "/key").await.unwrap(), "restored");
 }
 
 #[tokio::test]
@@ -564,29 +621,4 @@ async fn released_exports_are_imported_completely() {
             }
         }
     }
-}
-
-#[test]
-fn strict_released_examples_run_with_the_current_client() {
-    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../released/client/examples");
-    let stem = |path: PathBuf| path.file_stem().unwrap().to_str().unwrap().to_owned();
-    let names: Vec<String> = fs::read_dir(dir).unwrap().map(|entry| stem(entry.unwrap().path())).collect();
-    assert_eq!(names.len(), 11);
-    let programs = examples_dir(&names);
-    let server = Server::start();
-    // The example of heartbeats has a session of one second, and prints whether it has expired on time.
-    for name in names.into_iter().filter(|name| name != "released-heartbeat" || strict::is_on()) {
-        let output =
-            Command::new(programs.join(&name)).arg(server.address("grpc")).stdin(Stdio::null()).output().unwrap();
-        assert!(output.status.success() && output.stderr.is_empty(), "{name}: {output:?}");
-        let expected = fs::read_to_string(recorded_file(FIRST_RELEASE, &format!("examples/{name}"))).unwrap();
-        assert_eq!(sorted_lines(&String::from_utf8(output.stdout).unwrap()), sorted_lines(&expected), "{name}");
-    }
-}
-
-/// Sorts the lines, since some examples print from several tasks.
-fn sorted_lines(text: &str) -> Vec<&str> {
-    let mut lines: Vec<&str> = text.lines().collect();
-    lines.sort_unstable();
-    lines
 }

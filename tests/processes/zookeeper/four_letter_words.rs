@@ -102,8 +102,7 @@ fn start_ensemble(voters: u8, observers: u8) -> Ensemble {
 async fn every_server_responds_to_every_word() {
     let ensemble = start_ensemble(3, 1);
     let client = ensemble.client(&[1]).build();
-    // The last line of the configuration has the mzxid of the configuration's znode once the leader knows that no
-    // server runs the first release.
+    // The last line of the configuration has the mzxid of the configuration's znode, once the leader has written it.
     let read_config = async || {
         let found = client.get(quorate_tree::CONFIG).await.ok()?;
         let text = String::from_utf8(found.data?.to_vec()).unwrap();

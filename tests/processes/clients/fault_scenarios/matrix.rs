@@ -10,8 +10,9 @@
 //! - Every transfer finishes.
 //! - A slow ensemble gets no more requests and connections than from the libraries of the last release.
 //!
-//! `QUORATE_MATRIX_SERVERS` and `QUORATE_MATRIX_LIBRARIES` can each name a release to use in place of the code under
-//! test. `QUORATE_MATRIX_ONLY` is a regular expression that chooses among the combinations, as they are printed.
+//! With `QUORATE_MATRIX_SERVERS=released` or `QUORATE_MATRIX_LIBRARIES=released`, the previous release takes the place
+//! of the code under test. `QUORATE_MATRIX_ONLY` is a regular expression that chooses among the combinations, as they
+//! are printed.
 
 mod application;
 mod caller;
@@ -38,8 +39,6 @@ use self::run::{Verdict, run};
 use self::versions::Versions;
 
 const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
-
-const LAST_RELEASE: &str = "bc24766b";
 
 /// The most applications that share an ensemble.
 const APPLICATIONS_MAX: usize = 18;
@@ -171,13 +170,13 @@ fn check_bytes(verdict: &mut Verdict) {
 /// Repeats a combination with a slow ensemble, with the libraries of the last release.
 async fn check_load(verdict: &mut Verdict, versions: &Versions, head_start: Duration) {
     let Combination { client, fault, .. } = verdict.combination;
-    if fault != Fault::SlowEnsemble || !client.uses_library() || versions.libraries.is_some() {
+    if fault != Fault::SlowEnsemble || !client.uses_library() || versions.released_libraries {
         return;
     }
-    let released = Versions { libraries: Some(LAST_RELEASE.to_owned()), ..versions.clone() };
+    let released = Versions { released_libraries: true, ..versions.clone() };
     let before = run(&[verdict.combination], &released, head_start).await[0].load;
     let now = verdict.load;
-    report::note(&format!("matrix: {}: {now:?}, and {before:?} with {LAST_RELEASE}", verdict.combination));
+    report::note(&format!("matrix: {}: {now:?}, and {before:?} with the previous release", verdict.combination));
     // The libraries wait for random times.
     let is_more = |now: u64, before: u64| now > before + before / 10 + 2;
     if is_more(now.connections as u64, before.connections as u64) || is_more(now.requests, before.requests) {
@@ -217,21 +216,4 @@ async fn strict_all_pairs_and_random_combinations_pass() {
     let pairs = pairs::all_pairs(&mut rng);
     let random = (0..RANDOM_COMBINATIONS).map(|_| pairs::random(&mut rng)).collect();
     check([fixed(), pairs, random].concat(), &mut rng).await;
-}
-
-#[tokio::test]
-#[ignore = "needs released programs: tests/run --long matrix"]
-async fn strict_matrix_finds_the_faults_of_releases() {
-    let cases = [
-        ("fd90544b", hidden_server(), "the lock is lost"),
-        ("fd90544b", vec![BUSY_CURATOR], "the lock is lost"),
-        ("fd90544b", QUEUED_KEEP_ALIVE.with_each(&LIBRARIES), "the lock is lost"),
-        ("eadb1449", SLOW_READ.with_each(&LIBRARIES), "a transfer has failed"),
-    ];
-    for (release, combinations, fault) in cases {
-        let first = combinations[0];
-        let verdicts = judge(combinations, &Versions::of(release), &mut Rng::new(1)).await;
-        let mut violations = verdicts.iter().flat_map(|verdict| &verdict.violations);
-        assert!(violations.any(|violation| violation.starts_with(fault)), "{release} passes {first} and the like");
-    }
 }

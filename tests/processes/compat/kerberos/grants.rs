@@ -121,7 +121,7 @@ async fn upgrade_keeps_the_rights_of_a_principal_with_a_grant() {
     let ServerOptions { mut arguments, environment, .. } = options(&realm, &before);
     // Servers cannot share an audit log.
     arguments.truncate(arguments.iter().position(|argument| argument == "--audit-log").unwrap());
-    let program = Some(released_binary("bc24766b"));
+    let program = Some(released_binary());
     let mut ensemble = Ensemble::start_with(EnsembleOptions { program, arguments, environment, ..Default::default() });
     let create = async |server: &Server, section: &str| {
         let ready = async || server.rest().get("/readyz").await.unwrap().status.is_success();

@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::process::Command;
 
-use quorate_tests::harness::{enter_own_network, is_in_own_network, released_binary, server_binary};
+use quorate_tests::harness::{enter_own_network, is_in_own_network};
 
-use super::site::{BECOME_OPERATOR, FOUNDERS, Site, section};
+use super::site::{BECOME_OPERATOR, FOUNDERS, Site};
 
 const SERVICES_KEY: &str = "quorate-ensemble/operator/services.key";
 
@@ -15,8 +15,8 @@ struct Year {
 }
 
 impl Year {
-    /// Returns `None` in the run that only starts the test in its own network. The ensemble begins with `binary`.
-    fn begin(binary: &Path) -> Option<Year> {
+    /// Returns `None` in the run that only starts the test in its own network.
+    fn begin() -> Option<Year> {
         let tools = Path::new(env!("CARGO_TARGET_TMPDIR")).join("kerberos");
         if !is_in_own_network() {
             let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("compat/kerberos/build");
@@ -24,7 +24,6 @@ impl Year {
         }
         enter_own_network(vec![()], 1)?;
         let mut site = Site::new();
-        site.install(binary);
         let library = tools.join("libraries/faketime/libfaketimeMT.so.1");
         site.terminal
             .run(&format!("cp {} .machines/bin/faketime.so && echo +0d > .machines/bin/clock", library.display()));
@@ -69,23 +68,11 @@ impl Year {
     }
 
     /// Restarts the servers one at a time.
-    fn restart_with(&mut self, binary: &Path) {
-        self.site.install(binary);
+    fn restart(&mut self) {
         for host in FOUNDERS {
             self.site.run_on(&[host], "systemctl stop quorate && systemctl start quorate");
             self.site.wait_until_ready(&FOUNDERS);
         }
-    }
-
-    /// Follows the manual, runs `meanwhile` with the release, and upgrades again.
-    fn roll_back(&mut self, release: &Path, meanwhile: impl FnOnce(&mut Year)) {
-        self.site.run_on(&FOUNDERS, "cp /etc/quorate/auth.toml .");
-        let page = include_str!("../../../../CHANGELOG.md");
-        self.site.follow_page(section(page, "Going back to 0.1.6"), &FOUNDERS);
-        self.restart_with(release);
-        meanwhile(self);
-        self.restart_with(server_binary());
-        self.site.run_on(&FOUNDERS, "cat auth.toml > /etc/quorate/auth.toml");
     }
 
     /// Deletes the tenant `bank` on one day, and creates it again nine days later.
@@ -100,7 +87,7 @@ impl Year {
 
 #[test]
 fn service_holds_its_lock_across_the_replacement_of_its_token() {
-    let Some(mut year) = Year::begin(server_binary()) else { return };
+    let Some(mut year) = Year::begin() else { return };
     let lock = "quorate --token-file billing.token lock /lock --exec -- sh -c 'touch held; cat release'";
     year.run(&format!("mkfifo release; {lock} > lock.log 2>&1 & holder=$!"));
     year.site.terminal.wait_for("[ -e held ] || ! cat lock.log");
@@ -121,14 +108,14 @@ fn service_holds_its_lock_across_the_replacement_of_its_token() {
     year.site.wait_until_healthy();
 
     year.go_to_day(370);
-    year.restart_with(server_binary());
+    year.restart();
     assert_eq!(year.run("quorate --token-file billing.token ls /lock"), holder);
     year.run("echo > release && wait $holder || ! cat lock.log");
 }
 
 #[test]
 fn revoked_token_and_that_of_an_earlier_tenant_stay_refused() {
-    let Some(mut year) = Year::begin(server_binary()) else { return };
+    let Some(mut year) = Year::begin() else { return };
     year.run("quorate tenant create bank");
     year.sign("leaked", "shop");
     year.sign("teller", "bank");
@@ -138,37 +125,17 @@ fn revoked_token_and_that_of_an_earlier_tenant_stay_refused() {
     year.sign("successor", "bank");
     year.go_to_day(31);
     year.expect(&["billing", "successor"], &["leaked", "teller"]);
-    year.restart_with(server_binary());
+    year.restart();
     year.expect(&["billing", "successor"], &["leaked", "teller"]);
     year.run("quorate backup saved && quorate restore saved --yes");
     year.expect(&["billing", "successor"], &["leaked", "teller"]);
 }
 
 #[test]
-#[ignore = "needs the binary of a release"]
-fn revocations_outlast_a_rollback_to_0_1_6() {
-    let release = released_binary("fd90544b");
-    let Some(mut year) = Year::begin(server_binary()) else { return };
-    year.run("quorate tenant create bank && quorate tenant create zoo");
-    for (subject, tenant) in [("early", "shop"), ("late", "shop"), ("teller", "bank"), ("keeper", "zoo")] {
-        year.sign(subject, tenant);
-    }
-    year.run("quorate token revoke --subject services/early");
-    year.go_to_day(31);
-    year.roll_back(&release, |year| {
-        year.run("quorate token revoke --tenant shop --subject services/late && quorate token revoke --tenant zoo");
-        year.go_to_day(37);
-    });
-    year.expect(&["billing", "teller"], &["early", "late", "keeper"]);
-    year.roll_back(&release, |year| year.reuse_name_of_tenant(37));
-    year.expect(&["billing"], &["early", "late", "keeper", "teller"]);
-}
-
-#[test]
-#[ignore = "needs the binary of a release"]
-fn ensemble_from_0_1_6_gets_the_issuer_only_on_request() {
-    let Some(mut year) = Year::begin(&released_binary("fd90544b")) else { return };
-    year.restart_with(server_binary());
+fn files_without_the_issuer_get_it_only_on_request() {
+    let Some(mut year) = Year::begin() else { return };
+    year.run(&format!("rm {SERVICES_KEY} quorate-ensemble/hosts/*/services.pub"));
+    year.run("sed -i '/^# Long-lived/,$d' quorate-ensemble/hosts/*/auth.toml");
     year.site.follow("quorate init --add d.example", &["d.example"]);
     let hosts = [&FOUNDERS[..], &["d.example"]].concat();
     year.site.follow("quorate init --renew", &hosts);

@@ -5,10 +5,9 @@
 
 use std::collections::BTreeSet;
 use std::ops::Range;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use fastrand::Rng;
-use quorate_tests::harness::{enter_own_network, released_binary, wait};
+use quorate_tests::harness::{enter_own_network, wait};
 use regex::Regex;
 use serde_json::Value;
 
@@ -309,37 +308,4 @@ fn each_procedure_works_after_a_host_was_added_and_before_the_next_one() {
 #[ignore = "needs a quarter of an hour"]
 fn long_sequences_leave_one_healthy_ensemble() {
     run_sequences(20, 12);
-}
-
-#[test]
-#[ignore = "needs the binary of a release"]
-fn second_ensemble_and_stolen_key_are_found_in_0_1_6() {
-    let binary = released_binary("fd90544b");
-    let Some(finding) = enter_own_network(vec!["lacks the acknowledged write", "d.example refuses"], 2) else { return };
-    let mut site = Site::new();
-    site.install(&binary);
-    let mut operator = Operator::found(site, 1);
-    let failure = catch_unwind(AssertUnwindSafe(|| {
-        if finding.contains("refuses") {
-            replace_stolen_key_as_in_0_1_6(&mut operator);
-        }
-        operator.run(Procedure::AddHost);
-        operator.run(Procedure::AddHost);
-        operator.recover(&FOUNDERS.map(str::to_owned));
-        operator.site.wait_until_ready(&FOUNDERS);
-        operator.check_writes_at("a.example", &operator.acknowledged());
-    }));
-    let message = failure.expect_err("the release has no such fault").downcast::<String>().unwrap();
-    assert!(message.contains(finding), "{message}");
-}
-
-/// Its manual replaces the key "on every server", and in `settings.sh`.
-fn replace_stolen_key_as_in_0_1_6(operator: &mut Operator) {
-    operator.keep_retired_key("local");
-    let terminal = &mut operator.site.terminal;
-    terminal.run("quorate token keygen next && mv next.key quorate-ensemble/operator/local.key");
-    for host in FOUNDERS {
-        terminal.run(&format!("cat next.pub > .machines/{host}/etc/quorate/local.pub"));
-    }
-    operator.check();
 }

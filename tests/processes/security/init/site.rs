@@ -2,7 +2,6 @@
 //! the steps that `quorate init` prints, and those of the manual, as they stand.
 
 use std::fs;
-use std::path::Path;
 
 use quorate_tests::harness::Server;
 use regex::Regex;
@@ -39,13 +38,6 @@ impl Site {
     pub(super) fn found(&mut self) {
         self.follow("quorate init a.example b.example c.example", &FOUNDERS);
         self.terminal.run(BECOME_OPERATOR);
-    }
-
-    /// Gives this binary to the operator, and to the servers that start from now on.
-    pub(super) fn install(&mut self, binary: &Path) {
-        let link = self.dir.path().join(".machines/operator");
-        self.terminal.run(&format!("program={} && mkdir -p {}", binary.display(), link.display()));
-        self.terminal.run(&format!("ln -sf $program {0}/quorate && PATH={0}:$PATH", link.display()));
     }
 
     pub(super) fn read(&self, file: &str) -> String {

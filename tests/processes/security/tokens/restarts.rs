@@ -3,7 +3,7 @@
 use std::fs;
 
 use http::StatusCode;
-use quorate_tests::harness::{Ensemble, EnsembleOptions, quorate_command, wait};
+use quorate_tests::harness::{Ensemble, EnsembleOptions, Server, quorate_command, wait};
 use serde_json::json;
 
 use super::issuer::Issuer;
@@ -17,10 +17,11 @@ async fn first_revocation_works_while_a_server_is_down() {
     let mut ensemble = Ensemble::start_with(EnsembleOptions { arguments, ..EnsembleOptions::default() });
     let leader = ensemble.leader().await;
     let followers = ensemble.others(leader);
+    let remembers_features = |server: &Server| {
+        fs::read_to_string(server.data_dir().join("peer-addresses.toml")).is_ok_and(|text| text.contains("features"))
+    };
     for id in &followers {
-        let record = ensemble.server(*id).data_dir().join("peer-addresses.toml");
-        let is_recorded = async || fs::read_to_string(&record).is_ok_and(|text| text.contains("features"));
-        wait::until("the record of the features", is_recorded).await;
+        wait::until_blocking("the record of the features", || remembers_features(ensemble.server(*id)));
     }
     ensemble.wait_until_converged().await;
     (1..=3).for_each(|id| ensemble.kill(id));
@@ -35,6 +36,7 @@ async fn first_revocation_works_while_a_server_is_down() {
     let output = revoke.env("QUORATE_TOKEN", issuer.token(&["cluster:admin"])).output().unwrap();
     assert!(output.status.success(), "{output:?}");
     wait_for_status(&server.rest(), "/v1/znodes/", Some(&stolen), StatusCode::UNAUTHORIZED).await;
+    assert!(remembers_features(server), "the features of the server that is down are forgotten");
 }
 
 #[tokio::test]

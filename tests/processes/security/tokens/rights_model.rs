@@ -258,7 +258,7 @@ async fn nobody_has_a_scope_that_nobody_has_named() {
 #[ignore = "needs the released program: tests/run --long updates"]
 async fn upgrade_gives_nobody_a_new_scope() {
     let random = &mut Random::new("upgraded callers");
-    let release = released_binary("bc24766b");
+    let release = released_binary();
     for number in 0..24 {
         let file = AuthFile::draw(random, number);
         let start = async |program| Site::start_program(program, &file.text(), Some(CertificateAuthority::new())).await;

@@ -38,7 +38,7 @@ impl Rollout {
         let members = [1, 2, 3].map(|id| format!("{id}={}", free_address())).join(",");
         let authority = CertificateAuthority::new();
         let arguments = settings(&authority);
-        let mut rollout = Rollout { release: released_binary("bc24766b"), authority, members, servers: vec![], scheme };
+        let mut rollout = Rollout { release: released_binary(), authority, members, servers: vec![], scheme };
         for id in 1..=3 {
             let server = rollout.start_server(id, Some(rollout.release.clone()), &rollout.members, &arguments);
             rollout.servers.push(server);

@@ -206,9 +206,9 @@ async fn from_accepts_other_roles_where_the_watched_znode_decides() {
 }
 
 #[tokio::test]
-#[ignore = "needs a released program: tests/run --long fault-scenarios"]
+#[ignore = "needs the released program: tests/run --long fault-scenarios"]
 async fn ids_work_between_this_gateway_and_a_released_one() {
-    let options = EnsembleOptions { program: Some(released_binary("8d3bf350")), ..EnsembleOptions::default() };
+    let options = EnsembleOptions { program: Some(released_binary()), ..EnsembleOptions::default() };
     let stage = Stage::start_with(0, options).await;
     let gateway = Gateway::start(&[stage.ensemble.server(1).address("grpc")], &["--tokens"]);
     let old = stage.ensemble.server(1).address("http");
@@ -216,8 +216,7 @@ async fn ids_work_between_this_gateway_and_a_released_one() {
     for (number, (from, to)) in [(new, old), (old, new), (new, new)].into_iter().enumerate() {
         let example = Example::create(&stage.operator, format!("/app/{number}"), Deletion).await;
         let moments = Subscriber::new(&example, LINES, "&initial=true").moments(&stage, from, &example).await;
-        // The released gateway gives no id to the three znodes of the state.
-        for (at, cut) in moments.into_iter().enumerate().skip(if from == old { 3 } else { 0 }) {
+        for (at, cut) in moments.into_iter().enumerate() {
             assert_eq!(cut.resume(&stage, to, &example).await.was_reset, at < 3, "{number}, message {at}");
         }
     }

@@ -8,32 +8,29 @@ use quorate_tests::harness::{released_binary, server_binary};
 
 use super::combination::Client;
 
-/// Each field is the commit of a release, or `None` for the code under test.
+/// Each field says whether the previous release takes the place of the code under test.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Versions {
-    pub(super) servers: Option<String>,
-    /// Also that of a separate gateway, which is a client of the servers.
-    pub(super) libraries: Option<String>,
+    pub(super) released_servers: bool,
+    /// Also of a separate gateway, which is a client of the servers.
+    pub(super) released_libraries: bool,
 }
 
 impl Versions {
-    pub(super) fn of(release: &str) -> Versions {
-        Versions { servers: Some(release.to_owned()), libraries: Some(release.to_owned()) }
-    }
-
     pub(super) fn from_environment() -> Versions {
+        let is_released = |name| std::env::var(name).is_ok_and(|value| value == "released");
         Versions {
-            servers: std::env::var("QUORATE_MATRIX_SERVERS").ok(),
-            libraries: std::env::var("QUORATE_MATRIX_LIBRARIES").ok(),
+            released_servers: is_released("QUORATE_MATRIX_SERVERS"),
+            released_libraries: is_released("QUORATE_MATRIX_LIBRARIES"),
         }
     }
 
     pub(super) fn server(&self) -> Option<PathBuf> {
-        self.servers.as_deref().map(released_binary)
+        self.released_servers.then(released_binary)
     }
 
     pub(super) fn gateway(&self) -> PathBuf {
-        self.libraries.as_deref().map_or_else(|| server_binary().to_owned(), released_binary)
+        if self.released_libraries { released_binary() } else { server_binary().to_owned() }
     }
 
     /// The program of a client, without its addresses.
@@ -60,14 +57,14 @@ impl Versions {
 
     fn of_library(&self, language: &str, options: &[&str]) -> Command {
         let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-        let program = match &self.libraries {
-            Some(release) => {
-                let built = Command::new(tests.join("released/contender")).args([release, language]).output().unwrap();
-                assert!(built.status.success(), "{language} of {release}: {}", String::from_utf8_lossy(&built.stderr));
-                PathBuf::from(String::from_utf8(built.stdout).unwrap().trim_end())
-            }
-            None if language == "rust" => PathBuf::from(env!("CARGO_BIN_EXE_contender")),
-            None => tests.join("../clients").join(language).join("contender"),
+        let program = if self.released_libraries {
+            let built = Command::new(tests.join("released/contender")).arg(language).output().unwrap();
+            assert!(built.status.success(), "{language}: {}", String::from_utf8_lossy(&built.stderr));
+            PathBuf::from(String::from_utf8(built.stdout).unwrap().trim_end())
+        } else if language == "rust" {
+            PathBuf::from(env!("CARGO_BIN_EXE_contender"))
+        } else {
+            tests.join("../clients").join(language).join("contender")
         };
         let mut command = Command::new(program);
         command.args(options);
