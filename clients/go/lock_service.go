@@ -33,7 +33,7 @@ func (c *core) callLockService(ctx context.Context, path string, failFast bool, 
 			return err.tokenRejection
 		case err.Reason == ErrUnimplemented && !strings.Contains(err.Message, "HTTP API"):
 			return newError(ErrUnimplemented,
-				"a proxy has no route for LockService: let it pass quorate.v1.LockService on to the servers")
+				"a proxy has no route to LockService: let it pass quorate.v1.LockService on")
 		case !err.Retryable() || err.Reason == ErrUnreachable && failFast:
 			return err
 		}

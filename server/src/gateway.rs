@@ -10,7 +10,6 @@ use std::path::PathBuf;
 
 use anyhow::Context;
 use clap::Args;
-use prometheus_client::encoding::text;
 use prometheus_client::registry::Registry;
 use quorate_client::Builder;
 use quorate_gateway::{AuthFile, Exposition, Handshake, Origins, Placement, Routers};
@@ -255,9 +254,9 @@ fn exposition(config: &quorate_gateway::Config, threads: &ApiThreads, tls: Optio
     registry.register_collector(Box::new(threads.clone()));
     registry.register_collector(Box::new(config.flow.clone()));
     registry.register_collector(Box::new(PanicCount));
-    Exposition::new(move || {
-        let mut metrics = process_metrics();
-        ready(text::encode(&mut metrics, &registry).map(|()| metrics))
+    Exposition::new(move |format| {
+        let mut metrics = process_metrics(format);
+        ready(format.encode(&registry, &mut metrics).map(|()| metrics))
     })
 }
 

@@ -293,7 +293,7 @@ fn gateway_config(config: &Config, server: &Server) -> quorate_gateway::Config {
         placement: gateway::placement(server.threads()),
         spawn: time_shared::spawn,
         grpc_port: Some(server.grpc_address().port()),
-        exposition: Some(Exposition::new(move || admin::metrics(inbox.clone(), metrics.clone()))),
+        exposition: Some(Exposition::new(move |format| admin::metrics(inbox.clone(), metrics.clone(), format))),
         ..quorate_gateway::Config::default()
     }
 }

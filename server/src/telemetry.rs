@@ -1,6 +1,5 @@
 //! `Telemetry`: logging of servers and gateways; with the feature `otel` also traces.
 
-mod log_names;
 mod log_throttle;
 #[cfg(feature = "otel")]
 mod otlp;
@@ -10,7 +9,9 @@ use std::io::IsTerminal;
 use anyhow::Context as _;
 use quorate_server::config::LogFormat;
 use tracing::Subscriber;
+use tracing_subscriber::EnvFilter;
 use tracing_subscriber::Layer;
+use tracing_subscriber::filter::ParseError;
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::util::SubscriberInitExt as _;
@@ -31,7 +32,7 @@ impl Telemetry {
     /// If `level` or `collector` is invalid.
     #[cfg_attr(not(feature = "otel"), expect(unused_variables, reason = "only the feature `otel` uses `collector`"))]
     pub(crate) fn start(level: &str, format: LogFormat, collector: Option<&str>) -> anyhow::Result<Telemetry> {
-        let filter = log_names::parse_filter(level).with_context(|| {
+        let filter = parse_filter(level).with_context(|| {
             format!("log cannot be {level:?} (use a level such as info, or a list such as info,quorate=debug)")
         })?;
         let throttle = LogThrottle::default();
@@ -61,12 +62,43 @@ impl Telemetry {
     }
 }
 
+/// Parses the setting `log`: a level, or a list of modules with their levels.
+fn parse_filter(setting: &str) -> Result<EnvFilter, ParseError> {
+    let setting = setting.replace("quorate_server::peers", "quorate_peers");
+    // The messages of the TLS library have the contents of handshakes. The servers report failures themselves.
+    EnvFilter::try_new(format!("{setting},rustls=off"))
+}
+
 /// Returns the layer that writes events to standard error.
 fn log_layer<S: Subscriber + for<'a> LookupSpan<'a>>(format: LogFormat) -> Box<dyn Layer<S> + Send + Sync> {
     let colors = std::io::stderr().is_terminal();
-    let log = tracing_subscriber::fmt::layer().with_ansi(colors).with_writer(log_names::Stderr);
+    let log = tracing_subscriber::fmt::layer().with_ansi(colors).with_writer(std::io::stderr);
     match format {
         LogFormat::Text => log.boxed(),
         LogFormat::Json => log.json().boxed(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tracing::Level;
+
+    use super::*;
+
+    #[test]
+    fn modules_are_selected_by_the_beginnings_of_their_names() {
+        for (setting, expected) in [
+            ("info", [false, false]),
+            ("info,quorate=debug", [true, true]),
+            ("info,quorate_peers=debug", [true, false]),
+            ("info,quorate_server::peers=debug", [true, false]),
+        ] {
+            let filtered = tracing_subscriber::registry().with(parse_filter(setting).unwrap());
+            let _guard = tracing::subscriber::set_default(filtered);
+            let dial = tracing::enabled!(target: "quorate_peers::dial", Level::DEBUG);
+            let disk = tracing::enabled!(target: "quorate_runtime::disk", Level::DEBUG);
+            assert_eq!([dial, disk], expected, "{setting}");
+        }
+        assert!(parse_filter("quorate=loud").is_err());
     }
 }

@@ -129,24 +129,4 @@ describe("cluster and load", { concurrency: true }, () => {
     assert.equal(await health(page).textContent(), "Serving");
     assert.equal(await link(page, "Load").count(), 0);
   });
-
-  test("with a server of an earlier release, both screens say so, and the members remain", async (t) => {
-    const server = await Server.start(t);
-    const page = await openConsole(t, server.http, "#/watch");
-    // These are a gateway's answers for such a server.
-    const answer = await new Client(server.http).send("GET", "cluster/servers");
-    const absence = { reason: "older_release", text: "the server that answers runs an older release" };
-    Object.assign(answer.servers[0], { figures: null, absence });
-    await page.route(/\/v1\/cluster\/servers/, (route) => route.fulfill({ json: { ...answer, problems: [] } }));
-    const json = { status: 501, code: "UNIMPLEMENTED", detail: "the server does not support the operation" };
-    await page.route(/\/v1\/cluster\/load/, (route) => {
-      return route.fulfill({ status: 501, contentType: "application/problem+json", json });
-    });
-    await link(page, "Cluster").click();
-    await Promise.all([shows(problems(page), "no server reports figures"), shows(card(page, 1), "leading")]);
-    assert.equal(await page.getByText("The last hour").count(), 0);
-    await shows(health(page), "Serving");
-    await link(page, "Load").click();
-    await shows(page, "Update it to see the load");
-  });
 });

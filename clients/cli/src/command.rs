@@ -31,9 +31,6 @@ pub enum Command {
     /// List children
     #[command(after_help = list::EXAMPLES, after_long_help = with_exit_codes(list::EXAMPLES))]
     Ls(list::List),
-    /// Former name of `ls -s`
-    #[command(name = "ls2", hide = true)]
-    Ls2(list::List),
     /// Print a znode's metadata
     #[command(after_help = read::STAT_EXAMPLES, after_long_help = with_exit_codes(read::STAT_EXAMPLES))]
     Stat(read::Stat),
@@ -205,7 +202,6 @@ impl Command {
             self,
             Command::Get(_)
                 | Command::Ls(_)
-                | Command::Ls2(_)
                 | Command::Stat(_)
                 | Command::GetAcl(_)
                 | Command::Du(_)
@@ -240,7 +236,6 @@ impl Command {
             Command::Get(command) => command.run(client, printer).await,
             Command::Set(command) => command.run(client, printer).await,
             Command::Ls(command) => command.run(client, printer).await,
-            Command::Ls2(command) => command.with_stat().run(client, printer).await,
             Command::Stat(command) => command.run(client, printer).await,
             Command::Delete(command) => command.run(client, printer).await,
             Command::Deleteall(command) => command.run(client, printer, async |what| ask_to_confirm(what)).await,

@@ -22,7 +22,6 @@ pub(crate) const PAGE_CHANGES: u32 = 1_000;
 #[derive(Clone, Copy)]
 pub(crate) struct Reach {
     pub(crate) zxid: u64,
-    /// Servers up to 0.1.6 do not tell.
     time_ms: Option<i64>,
 }
 
@@ -121,10 +120,7 @@ impl Changes<'_> {
         };
         let mut pages = None;
         if let Extent::Log(needed) = self.extent {
-            match request(*before).needed(needed).continue_on_disk(Some(self.since), show_progress()).await {
-                Err(error) if error.reason() == Reason::Unimplemented => {}
-                stream => pages = Some(stream?),
-            }
+            pages = Some(request(*before).needed(needed).continue_on_disk(Some(self.since), show_progress()).await?);
         }
         loop {
             let mut page = match &mut pages {
@@ -164,8 +160,8 @@ fn others(client: &Client) -> Vec<Client> {
 }
 
 fn depends_on_server(error: &Error) -> bool {
-    use Reason::{Compacted, ConnectionLost, Internal, Throttled, Timeout, Unavailable, Unimplemented};
-    matches!(error.reason(), Compacted | ConnectionLost | Internal | Throttled | Timeout | Unavailable | Unimplemented)
+    use Reason::{Compacted, ConnectionLost, Internal, Throttled, Timeout, Unavailable};
+    matches!(error.reason(), Compacted | ConnectionLost | Internal | Throttled | Timeout | Unavailable)
 }
 
 /// Shows a bar on a terminal, which disappears with the request. Elsewhere, one line says what takes the time.

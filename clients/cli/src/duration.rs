@@ -5,13 +5,13 @@ use std::time::Duration;
 /// Parses `500ms`, `10s`, `2m`, `1h`, or a number of seconds.
 pub(crate) fn parse(text: &str) -> Result<Duration, String> {
     let time = parse_or_zero(text)?;
-    if time.is_zero() { Err("the time must be greater than 0".to_owned()) } else { Ok(time) }
+    if time.as_millis() == 0 { Err("the time must be greater than 0".to_owned()) } else { Ok(time) }
 }
 
 /// Does the same as [`parse`], but accepts 0.
 pub(crate) fn parse_or_zero(text: &str) -> Result<Duration, String> {
     let seconds = text.parse().ok().map(Duration::from_secs);
-    match seconds.or_else(|| quorate_text::duration::parse(text, &["ms", "s", "m", "h"])) {
+    match seconds.or_else(|| quorate_text::duration::parse(text)) {
         None => Err(format!("`{text}` is not a time: write 500ms, 10s, 2m or 1h")),
         Some(time) if time > Duration::from_millis(u64::MAX) => Err(format!("`{text}` is too long a time")),
         Some(time) => Ok(time),
@@ -28,7 +28,7 @@ mod tests {
         {
             assert_eq!(parse(text), Ok(Duration::from_millis(milliseconds)), "{text}");
         }
-        for invalid in ["", "s", "-1s", "1.5s", "1d", "0", "99999999999999999h"] {
+        for invalid in ["", "s", "-1s", "0", "500us", "99999999999999999h"] {
             assert!(parse(invalid).is_err(), "{invalid}");
         }
     }

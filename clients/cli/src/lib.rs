@@ -35,7 +35,6 @@ mod report;
 mod run;
 mod shell;
 mod signals;
-mod size;
 mod state;
 mod text;
 

@@ -99,7 +99,7 @@ pub(crate) fn parse_point(text: &str) -> Result<PointInTime, String> {
 
 /// Returns the time that long ago, by the clock of this host.
 fn parse_age(text: &str) -> Option<i64> {
-    let then = SystemTime::now().checked_sub(quorate_text::duration::parse(text, &["ms", "s", "m", "h", "d"])?)?;
+    let then = SystemTime::now().checked_sub(quorate_text::duration::parse(text)?)?;
     then.duration_since(UNIX_EPOCH).ok()?.as_millis().try_into().ok()
 }
 

@@ -238,10 +238,6 @@ async fn run_command(
         Command::Get(get) => (get.watch_scope().map(to_owned_scope), get.show(&client, printer).await?),
         Command::Stat(stat) => (stat.watch_scope().map(to_owned_scope), stat.show(&client, printer).await?),
         Command::Ls(list) => (list.watch_scope().map(to_owned_scope), list.show(&client, printer).await?),
-        Command::Ls2(list) => {
-            let list = list.with_stat();
-            (list.watch_scope().map(to_owned_scope), list.show(&client, printer).await?)
-        }
         Command::Config(config) => {
             let (client, _) = client.outside_chroot("/");
             let zxid = config.show(&client, printer).await?;

@@ -122,8 +122,7 @@ impl Builder {
     }
 
     /// Sends this name and password with each call, instead of a token. They prove the same as `addauth digest` of
-    /// ZooKeeper's clients: an identity that ACLs of the scheme `digest` can name. Servers of the first release ignore
-    /// them.
+    /// ZooKeeper's clients: an identity that ACLs of the scheme `digest` can name.
     ///
     /// Like a token, they are sent only over TLS or on loopback: see [`Builder::token`].
     #[must_use]
@@ -150,8 +149,6 @@ impl Builder {
 
     /// Chooses the tenant whose znodes the calls use, with `/` as its root. Only callers with a token for several
     /// tenants, or with the scope `super`, can choose one. Default: the tenant in the token, if there is one.
-    ///
-    /// The client does not connect to servers of the first release, which ignore tokens and tenants.
     #[must_use]
     pub fn tenant(mut self, name: impl Into<String>) -> Builder {
         self.credentials = self.credentials.with_tenant(&name.into());
@@ -168,8 +165,7 @@ impl Builder {
 
     /// Marks all calls as calls that this program makes for its own callers, as a gateway does. The servers then ignore
     /// the address and the certificate of this program: they know only the token of each call. See
-    /// [`Client::with_token`]. Servers without authentication reject such calls, and the client does not connect to
-    /// servers of the first release, which ignore tokens.
+    /// [`Client::with_token`]. Servers without authentication reject such calls.
     ///
     /// A call above a rate limit of its caller's tenant fails at once, and [`crate::Error::retry_after`] is the time to
     /// wait. Without this setting, the client waits and sends the call again.
@@ -277,7 +273,6 @@ impl Builder {
             .in_order(self.in_order)
             .with_in_process(self.in_process)
             .with_receive_limiter(self.receive_limiter);
-        let dialer = dialer.require_token_support(self.credentials.need_token_support());
         let new_pool = |dialer| {
             let first = ConnectionManager::new(Arc::new(dialer), Arc::clone(&observed), stall_timeout);
             Arc::new(ConnectionPool::new(Arc::new(first)))

@@ -202,7 +202,7 @@ impl Client {
         self.core.observed.newer_than(0).map_or(0, |newest| newest.zxid)
     }
 
-    /// Timeline of the last reply; `None` if the server sent none, as servers of the first release do.
+    /// Timeline of the last reply; `None` while the ensemble has not named it yet.
     #[must_use]
     pub fn timeline(&self) -> Option<Timeline> {
         self.core.observed.timeline()

@@ -380,16 +380,6 @@ impl ConnectionManager {
         self.dialer.address_count()
     }
 
-    /// Creates a manager of another connection, only to servers that read tokens. `None` if this manager already
-    /// connects only to them.
-    pub(crate) fn with_token_support(&self) -> Option<ConnectionManager> {
-        if self.dialer.needs_token_support() {
-            return None;
-        }
-        let dialer = Dialer::clone(&self.dialer).require_token_support(true);
-        Some(ConnectionManager::new(Arc::new(dialer), Arc::clone(&self.observed), self.stall_timeout))
-    }
-
     /// Records that several callers use the connections of this manager and its siblings.
     pub(crate) fn share_among_callers(&self) {
         self.has_several_callers.store(true, Ordering::Relaxed);

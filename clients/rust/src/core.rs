@@ -76,16 +76,13 @@ pub(crate) fn stall_timeout(request_timeout: Duration, address_count: usize) -> 
 }
 
 impl Core {
-    /// Returns the state of a client for the caller with these credentials. Both clients use the same connections, with
-    /// one exception: if the credentials need servers that read tokens, and this client also connects to servers that
-    /// ignore tokens, the new client has connections of its own.
+    /// Returns the state of a client for the caller with these credentials. Both clients use the same connections.
     pub(crate) fn with_credentials(&self, credentials: Credentials) -> Core {
         let share = |pool: &Arc<ConnectionPool>| {
-            let pool = if credentials.need_token_support() { pool.with_token_support() } else { Arc::clone(pool) };
             pool.first().share_among_callers();
-            pool
+            Arc::clone(pool)
         };
-        self.derive(credentials.clone(), share)
+        self.derive(credentials, share)
     }
 
     pub(crate) fn with_own_connections(&self) -> Core {

@@ -68,12 +68,6 @@ impl Credentials {
         Credentials { tenant: Some(header.ok_or_else(invalid)), ..self.clone() }
     }
 
-    /// Whether all calls need servers that read tokens. Other servers also ignore the chosen tenant, so calls would use
-    /// znodes outside of the tenant.
-    pub(crate) fn need_token_support(&self) -> bool {
-        self.is_forwarding && !self.accepts_any_server || self.tenant.is_some()
-    }
-
     /// Returns the name of the chosen tenant.
     ///
     /// # Errors

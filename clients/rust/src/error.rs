@@ -31,7 +31,7 @@ struct Body {
     header: Option<v1::ReplyHeader>,
     maybe_applied: bool,
     /// Whether the write may have been applied, as stated by the server or known to this client. If `None`, the reason
-    /// decides: servers of the first release state nothing.
+    /// decides.
     stated_maybe_applied: Option<bool>,
     is_foreign: bool,
 }
@@ -161,7 +161,7 @@ impl Error {
     }
 
     /// Removes the retry delay of a write that may have been applied, for a caller that set no request id: another call
-    /// could apply the write twice. Servers of the first release send a delay even then.
+    /// could apply the write twice.
     pub(crate) fn without_unsafe_retry_delay(mut self) -> Error {
         if self.0.maybe_applied {
             self.0.retry_after = None;

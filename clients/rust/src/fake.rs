@@ -4,7 +4,6 @@
 //! Clients connect in memory. All servers of an ensemble share one [`EnsembleState`].
 
 mod health;
-mod reflection;
 mod services;
 mod state;
 mod tenants;
@@ -21,7 +20,6 @@ use tonic::Request;
 use tonic::service::InterceptorLayer;
 use tonic::transport::Server;
 use tonic_health::pb::health_server::HealthServer;
-use tonic_reflection::pb::v1::server_reflection_server::ServerReflectionServer;
 use tower::util::MapResponseLayer;
 use v1::session_service_server::SessionServiceServer;
 use v1::tenant_service_server::TenantServiceServer;
@@ -111,7 +109,6 @@ impl FakeEnsemble {
             .layer(authentication)
             .layer(filter)
             .add_service(HealthServer::new(service.clone()))
-            .add_service(ServerReflectionServer::new(service.clone()))
             .add_service(SessionServiceServer::new(service.clone()))
             .add_service(TenantServiceServer::new(service.clone()))
             .add_service(WatchServiceServer::new(service.clone()))

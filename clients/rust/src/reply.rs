@@ -1,7 +1,7 @@
 //! The results of calls.
 //!
 //! Each result has the `zxid` of its reply: for a write the zxid of its txn, for a read the zxid of the state that was
-//! read. (A repeated write, or a unary call to a server up to 0.1.5, may have the zxid of a later state.)
+//! read. (A repeated write may have the zxid of a later state.)
 
 pub(crate) mod header;
 

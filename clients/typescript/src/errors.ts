@@ -225,7 +225,7 @@ export function copyError(error: QuorateError, properties: ErrorProperties = {})
 /** @internal Returns the error of a call of LockService, with advice if a proxy has no route for this service. */
 export function explainLockRoute(error: unknown): unknown {
   if (!hasReason(error, "UNIMPLEMENTED") || String(error).includes("HTTP API")) return error;
-  const message = "a proxy has no route for LockService: let it pass quorate.v1.LockService on to the servers";
+  const message = "a proxy has no route to LockService: let it pass quorate.v1.LockService on";
   return new QuorateError("UNIMPLEMENTED", message, { cause: error });
 }
 

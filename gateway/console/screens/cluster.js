@@ -58,7 +58,7 @@ function verdict({ problems, servers }) {
   const known = servers.filter(({ figures }) => figures).length;
   if (known < servers.length) {
     const reporting = known === 0 ? "no server reports" : `only ${known} of the ${servers.length} servers report`;
-    return note("plain", `No problem is known, but ${reporting} figures. Servers of earlier releases have none.`);
+    return note("plain", `No problem is known, but ${reporting} figures.`);
   }
   const text = `All is well with ${known === 1 ? "this single server" : `all ${known} servers`}.`;
   return h.div({ class: "note good" }, icon("check"), text);

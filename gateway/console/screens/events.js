@@ -15,14 +15,12 @@ const ROWS = 8;
 const HOLDERS_SHOWN = 3;
 
 /**
- * Returns nothing if the server is of an earlier release, or the user may see no events.
+ * Returns nothing if the user may see no events.
  * @param {{ path?: string }} filter @param {AbortSignal} signal @returns {Promise<Api.ClusterEvents | undefined>}
  */
 function readEvents(filter, signal) {
   const query = { within_ms: DAY_MS, ...filter };
-  return requestJson("v1/cluster/events", { query, workMs: GATHER_MS, signal }).catch(
-    ignore("UNIMPLEMENTED", "NO_AUTH"),
-  );
+  return requestJson("v1/cluster/events", { query, workMs: GATHER_MS, signal }).catch(ignore("NO_AUTH"));
 }
 
 /** @param {Api.ClusterEvent} event */

@@ -1,7 +1,7 @@
 // The screen "Load": the busiest clients and paths of the last minute, and who watches what.
 
 import { account, hasScope } from "../account/account.js";
-import { ignore, requestJson } from "../api/request.js";
+import { requestJson } from "../api/request.js";
 import { h } from "../ui/dom.js";
 import * as format from "../ui/format.js";
 import { badge, button, empty, muted, note, table } from "../ui/parts.js";
@@ -46,13 +46,8 @@ export function loadScreen(root, signal) {
   async function read() {
     // One more row tells that there are more.
     const query = { limit: long.size > 0 ? ROWS_MAX : ROWS + 1 };
-    /** @type {Api.Load | undefined} */
-    const load = await requestJson("v1/cluster/load", { query, workMs: GATHER_MS, signal }).catch(
-      ignore("UNIMPLEMENTED"),
-    );
-    if (!load) {
-      return note("plain", "The server behind this gateway is of an earlier release. Update it to see the load.");
-    }
+    /** @type {Api.Load} */
+    const load = await requestJson("v1/cluster/load", { query, workMs: GATHER_MS, signal });
     const rates = (/** @type {Rates} */ row) => [
       share(requestsOf(row), requestsOf(load)),
       figure(row.reads_per_second),

@@ -2,7 +2,6 @@
 
 import { may } from "../account/account.js";
 import { readRecipe } from "../api/recipes.js";
-import { ignore } from "../api/request.js";
 import { readable } from "../data/names.js";
 import { childOf } from "../data/paths.js";
 import { draw, h } from "../ui/dom.js";
@@ -109,7 +108,7 @@ export class RecipeCard {
       const recipe = this.#known?.recipe;
       const shown = (may.listSessions() && recipe?.shown) || [];
       const sessions = await Promise.all(
-        shown.map(({ stat }) => getSession(stat.ephemeral_owner ?? "", this.#signal).catch(ignore("UNIMPLEMENTED"))),
+        shown.map(({ stat }) => getSession(stat.ephemeral_owner ?? "", this.#signal)),
       );
       const byId = new Map(sessions.map((session) => [session?.session_id ?? "", session]));
       draw(this.#members, recipe && recipeView(this.#path, recipe, byId, this.#onEnded));

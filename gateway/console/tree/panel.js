@@ -104,10 +104,8 @@ export class ZnodePanel {
 
   /** @param {string | null} name */
   showTab(name) {
-    // Saved links may have the name that the history of a subtree has up to 0.1.5.
-    const wanted = name === "changes" ? "history" : name;
     this.#tab =
-      this.#availableTabs().find((tab) => tab.name === wanted) ?? /** @type {(typeof TABS)[number]} */ (TABS[0]);
+      this.#availableTabs().find((tab) => tab.name === name) ?? /** @type {(typeof TABS)[number]} */ (TABS[0]);
     this.#draw();
   }
 

@@ -6,9 +6,8 @@
 //! write is about the data: the leader compares the mzxid, with which both tags begin. Responses with an ACL also show
 //! the stat: their tags are those of envelopes, with a prefix.
 //!
-//! Every tag ends with the id of the [timeline]. Tags without this id are from servers of the first release, or clients
-//! have built them from a stat's mzxid. `If-Match` always accepts them. `If-None-Match` accepts them only if their zxid
-//! certainly belongs to the current timeline.
+//! Every tag ends with the id of the [timeline]. Clients may build a tag without this id from the mzxid in a stat.
+//! Only `If-Match` accepts that.
 
 mod list;
 
@@ -72,8 +71,7 @@ impl ZnodeTag {
 
     /// Whether `If-None-Match` matches this representation, so that the response is 304.
     pub(crate) fn is_not_modified(self, representation: Representation, headers: &HeaderMap) -> bool {
-        let newest_zxid = if representation == Representation::Raw { self.mzxid } else { self.mzxid.max(self.pzxid) };
-        is_not_modified(|| self.text(representation), newest_zxid, self.timeline, headers)
+        is_not_modified(|| self.text(representation), headers)
     }
 
     /// Whether `If-Match` is absent or matches this representation. Otherwise the response is 412.
@@ -90,22 +88,14 @@ impl ZnodeTag {
     }
 }
 
-/// Whether `If-None-Match` matches the tag `current`, whose newest zxid is `newest_zxid`.
-fn is_not_modified(
-    current: impl FnOnce() -> String,
-    newest_zxid: u64,
-    timeline: Option<Timeline>,
-    headers: &HeaderMap,
-) -> bool {
+/// Whether `If-None-Match` matches the tag `current`.
+fn is_not_modified(current: impl FnOnce() -> String, headers: &HeaderMap) -> bool {
     match Tags::parse(headers, &IF_NONE_MATCH) {
         Some(Tags::Any) => true,
         // Weak comparison: caches may weaken tags.
         Some(Tags::List(tags)) => {
             let current = current();
-            let (without_timeline, _) = timeline::split(&current);
-            // A tag without a timeline can be from the first release. Up to `unnamed_zxid`, its zxid is still valid.
-            let is_timeline_optional = timeline.is_none_or(|timeline| newest_zxid <= timeline.unnamed_zxid);
-            tags.iter().any(|tag| tag.opaque == current || (is_timeline_optional && tag.opaque == without_timeline))
+            tags.iter().any(|tag| tag.opaque == current)
         }
         None | Some(Tags::Malformed) => false,
     }
@@ -130,7 +120,7 @@ impl AclTag {
 
     /// Whether `If-None-Match` matches this response, so that the status is 304.
     pub(crate) fn is_not_modified(self, headers: &HeaderMap) -> bool {
-        is_not_modified(|| self.text(), self.0.mzxid.max(self.0.pzxid), self.0.timeline, headers)
+        is_not_modified(|| self.text(), headers)
     }
 
     fn text(self) -> String {
@@ -141,7 +131,7 @@ impl AclTag {
     pub(crate) fn parse(text: &str) -> Option<(i32, Option<u64>)> {
         let (text, timeline) = timeline::split(text);
         let zxids_and_aversion = text.strip_prefix(AclTag::PREFIX)?;
-        // Tags of the first release have one zxid instead of two. In both forms, the aversion follows the last zxid.
+        // The aversion follows the last zxid.
         let last_zxid = zxids_and_aversion.rfind("0x")?;
         let (zxid, aversion) = zxids_and_aversion[last_zxid..].split_once('-')?;
         Hex::parse(zxid).and(aversion.parse().ok()).map(|aversion| (aversion, timeline))
@@ -257,21 +247,16 @@ mod tests {
     #[test]
     fn tag_of_another_timeline_does_not_match() {
         const ID: u64 = 0xab;
-        let on = |id, unnamed_zxid| ZnodeTag { timeline: Some(Timeline { id, unnamed_zxid }), ..TAG };
+        let on = |id| ZnodeTag { timeline: Some(Timeline { id, unnamed_zxid: 0 }), ..TAG };
         let is_match = |tag: ZnodeTag, value: &'static str| {
             tag.is_not_modified(Representation::Raw, &headers(&[(IF_NONE_MATCH, value)]))
         };
-        assert_eq!(on(ID, 0).text(Representation::Raw), "0x100000002-00000000000000ab");
-        assert_eq!(on(ID, 0).text(Representation::Envelope), "0x100000002-0x100000005-3-00000000000000ab");
-        assert!(is_match(on(ID, 0), r#""0x100000002-00000000000000ab-gzip""#));
-        assert!(!is_match(on(ID + 1, 0), r#""0x100000002-00000000000000ab""#));
-        // A tag without a timeline matches only up to the last zxid from before the update to timelines.
-        assert!(!is_match(on(ID, 0x1_0000_0001), r#""0x100000002""#));
-        assert!(is_match(on(ID, 0x1_0000_0002), r#""0x100000002""#));
-        let envelope = headers(&[(IF_NONE_MATCH, r#""0x100000002-0x100000005-3""#)]);
-        assert!(!on(ID, 0x1_0000_0004).is_not_modified(Representation::Envelope, &envelope));
-        assert!(on(ID, 0x1_0000_0005).is_not_modified(Representation::Envelope, &envelope));
-        let acl = AclTag(on(ID, 0));
+        assert_eq!(on(ID).text(Representation::Raw), "0x100000002-00000000000000ab");
+        assert_eq!(on(ID).text(Representation::Envelope), "0x100000002-0x100000005-3-00000000000000ab");
+        assert!(is_match(on(ID), r#""0x100000002-00000000000000ab-gzip""#));
+        assert!(!is_match(on(ID + 1), r#""0x100000002-00000000000000ab""#));
+        assert!(!is_match(on(ID), r#""0x100000002""#));
+        let acl = AclTag(on(ID));
         assert_eq!(acl.header(), r#""acl-0x100000002-0x100000005-3-00000000000000ab""#);
         assert!(!acl.is_not_modified(&headers(&[(IF_NONE_MATCH, r#""acl-0x100000002-0x100000005-3""#)])));
     }

@@ -4,22 +4,20 @@
 //! watch, in the order of the watches. With the id alone, any gateway can resume every watch after its last delivered
 //! event. The event id ends with the id of the [timeline] of the zxids.
 //!
-//! Where callers have credentials, a position also says for which names and roles it holds. Gateways of 0.1.4 accept
-//! no further field, so a part of the caller's hash is packed into an index that is too large for any change:
+//! Where callers have credentials, a position also says for which names and roles it holds. A part of the caller's hash
+//! is packed into an index that is too large for any change:
 //!
 //! ```text
 //! after a txn:   zxid      .  0 1  denied (1 bit)   caller (29 bits)
 //! within a txn:  zxid - 1  .  1    index (17 bits)  caller (14 bits)
 //! ```
-//! Those gateways resume after the zxid that is written. So they may repeat a part of a txn, but skip nothing.
 
 use quorate_json::Hex;
 
 use crate::condition::timeline;
 use crate::header::write_decimal;
 
-/// The id of events within a state, from which no watch can resume. Gateways of 0.1.4 take it for an id of another
-/// timeline, so they begin with a reset, too.
+/// The id of events within a state, from which no watch can resume.
 pub(crate) const WITHIN_STATE: &str = "0x0-ffffffffffffffff";
 
 const WITHIN_TXN: u32 = 1 << 31;

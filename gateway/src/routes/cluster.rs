@@ -70,7 +70,7 @@ pub(crate) struct ClusterDocument<'a> {
     #[schema(required = false)]
     cut_links: Vec<CutLinkDocument>,
     /// Whether the leader rejects writes that exceed hard limits of quotas, which depends on its settings. Missing if
-    /// the server knows no leader, or follows a server of the first release.
+    /// the server knows no leader.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     enforces_quotas: Option<bool>,

@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::header::{CACHE_CONTROL, CONTENT_TYPE};
-use quorate_client::{Error, Reason, proto};
+use quorate_client::{Error, proto};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -100,11 +100,7 @@ pub(crate) async fn providers(gateway: &Gateway, timeout: Duration) -> Result<Ve
     if !gateway.config.uses_tokens() {
         return Ok(Vec::new());
     }
-    match gateway.client.providers().timeout(timeout).await {
-        // Servers of earlier releases lack the call, and may demand a token before they say so.
-        Err(error) if matches!(error.reason(), Reason::Unimplemented | Reason::AuthFailed) => Ok(Vec::new()),
-        listed => listed,
-    }
+    gateway.client.providers().timeout(timeout).await
 }
 
 impl From<proto::Provider> for ProviderDocument {

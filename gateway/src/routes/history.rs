@@ -58,7 +58,7 @@ pub(crate) struct HistoryPage<'a> {
     /// The server has all changes after this txn.
     #[schema(value_type = String, example = "0x100000002", pattern = "^0x[0-9a-f]{1,16}$")]
     since_zxid: Hex,
-    /// About the time of that txn. Missing if there is none, and with servers up to 0.1.6.
+    /// About the time of that txn. Missing if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = String, required = false, format = DateTime, example = "2026-11-21T09:10:02.007Z")]
     since_time: Option<Timestamp>,

@@ -6,11 +6,11 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderMap, HeaderValue};
 use quorate_client::{Reason, Role, Status};
+use quorate_net::text_format::TextFormat;
 use tokio::time;
 
 use crate::gateway::Gateway;
 use crate::header::NO_STORE;
-use crate::metrics::exposition::to_prometheus_text;
 use crate::openapi::docs;
 use crate::problem::{Problem, ProblemDocument};
 use crate::representation::{JSON_TYPE, named_quality};
@@ -147,13 +147,13 @@ fn describe_unready(status: &Status) -> String {
 )]
 pub(crate) async fn metrics(State(gateway): State<Arc<Gateway>>, headers: HeaderMap) -> Result<Response, Problem> {
     let failed = |error| Problem::new(Reason::Internal, format!("metrics could not be written: {error}"));
-    let metrics = gateway.exposition.render().await.map_err(failed)?;
     let prefers_prometheus_text =
         named_quality(&headers, "text/plain") > named_quality(&headers, "application/openmetrics-text");
-    let (content_type, metrics) = match prefers_prometheus_text {
-        true => (PROMETHEUS_TEXT, to_prometheus_text(&metrics)),
-        false => (OPEN_METRICS, metrics),
+    let (content_type, format) = match prefers_prometheus_text {
+        true => (PROMETHEUS_TEXT, TextFormat::Prometheus),
+        false => (OPEN_METRICS, TextFormat::OpenMetrics),
     };
+    let metrics = gateway.exposition.render(format).await.map_err(failed)?;
     Ok(([(CONTENT_TYPE, content_type), (CACHE_CONTROL, NO_STORE)], metrics).into_response())
 }
 

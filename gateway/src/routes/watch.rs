@@ -111,8 +111,7 @@ impl WatchParameters {
 
 /// Parses `500ms`, `30s` or `1m`.
 pub(super) fn parse_wait(text: &str) -> Result<Duration, Problem> {
-    let wait = if text.starts_with('+') { None } else { quorate_text::duration::parse(text, &["ms", "s", "m"]) };
-    let Some(wait) = wait else {
+    let Some(wait) = quorate_text::duration::parse(text) else {
         return Err(Problem::bad_arguments(format!("invalid wait {text:?}: send a time such as 500ms, 30s or 1m")));
     };
     if wait > WAIT_MAX {
@@ -188,8 +187,8 @@ impl StartPoint {
     }
 
     /// Returns the id of the timeline of the positions. `None` accepts any timeline, because `from` may be a zxid
-    /// alone. A `Last-Event-ID` without a timeline is from a server of the first release, which knows no timelines:
-    /// [`quorate_client::Client::of_timeline`] expects 0 for the zxids of such servers.
+    /// alone. A `Last-Event-ID` without a timeline is from before the ensemble has named its timeline:
+    /// [`quorate_client::Client::of_timeline`] expects 0 for such zxids.
     fn timeline(&self) -> Option<u64> {
         match self {
             StartPoint::Now | StartPoint::Initial | StartPoint::Reset => None,

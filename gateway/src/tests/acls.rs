@@ -72,8 +72,6 @@ async fn acl_replacement_forwards_condition() {
         ("/v1/acls/a", ("x-none", ""), None),
         ("/v1/acls/a", ("if-match", "*"), None),
         ("/v1/acls/a", ("if-match", r#""acl-0x100000007-0x100000009-5""#), Some(Aversion(5))),
-        // The first release sent such tags.
-        ("/v1/acls/a", ("if-match", r#""acl-0x100000002-5""#), Some(Aversion(5))),
         ("/v1/acls/a?aversion=7", ("x-none", ""), Some(Aversion(7))),
     ] {
         let (set, sent) = set(uri, header).await;

@@ -385,7 +385,7 @@ async fn long_poll_times_out() {
         get(&gateway, "/v1/watch?path=/a&initial=true&wait=1m").await.json(),
         json!({"events": [], "next": "0x12"})
     );
-    for wait in ["1", "s", "1h", "-1s", "1.5s", "61s", "2m", "18446744073709551615m"] {
+    for wait in ["1", "s", "1h", "-1s", "61s", "2m", "18446744073709551615m"] {
         let refused = get(&gateway, &format!("/v1/watch?path=/a&wait={wait}")).await;
         assert_eq!(refused.status_and_code(), (400, "BAD_ARGUMENTS".to_owned()), "{wait}");
     }

@@ -56,7 +56,7 @@ async fn many_fast_reads_take_turns() {
 
 #[tokio::test(start_paused = true)]
 async fn only_large_reads_wait_for_a_stalled_reader() {
-    let exposition = Some(crate::Exposition::new(|| std::future::ready(Ok("x".repeat(BYTES)))));
+    let exposition = Some(crate::Exposition::new(|_| std::future::ready(Ok("x".repeat(BYTES)))));
     let gateway = router(znode_server_with(data()).builder(), Config { exposition, ..tight() });
     let stalled = open(&gateway, znode("GET")).await;
     assert_eq!(http_body::Body::size_hint(&stalled).exact(), Some(BYTES as u64));

@@ -43,7 +43,7 @@ async fn exposition_replaces_gateway_metrics() {
     assert!(response.header("content-type").starts_with("application/openmetrics-text"));
     let text = String::from_utf8(response.body.to_vec()).unwrap();
     assert!(text.contains("quorate_gateway_requests_total{resource=\"znodes\",status=\"2xx\"} 1\n"), "{text}");
-    let exposition = Some(Exposition::new(async || Ok("all_1 1\n# EOF\n".to_owned())));
+    let exposition = Some(Exposition::new(async |_| Ok("all_1 1\n# EOF\n".to_owned())));
     let server = router(znode_server().builder(), Config { exposition, ..Config::default() });
     assert_eq!(get(&server, "/metrics").await.body, "all_1 1\n# EOF\n");
 }

@@ -316,7 +316,6 @@ async fn create_modes_are_forwarded() {
         ("", Mode::Persistent, 0, false),
         ("?mode=persistent&parents=true", Mode::Persistent, 0, true),
         ("?mode=sequential", Mode::PersistentSequential, 0, false),
-        ("?mode=persistent-sequential", Mode::PersistentSequential, 0, false),
         ("?mode=ephemeral", Mode::Ephemeral, 0, false),
         ("?mode=ephemeral-sequential", Mode::EphemeralSequential, 0, false),
         ("?mode=container", Mode::Container, 0, false),

@@ -75,11 +75,9 @@ impl Backup {
     }
 }
 
-/// Tells the server about a good backup, for its metrics. Released servers do not know this call.
+/// Tells the server about a good backup, for its metrics.
 async fn report(client: &Client) {
-    if let Err(error) = client.report_backup().timeout(REPORT_TIMEOUT).await
-        && error.reason() != Reason::Unimplemented
-    {
+    if let Err(error) = client.report_backup().timeout(REPORT_TIMEOUT).await {
         print_message(format_args!(
             "quorate: the backup is complete, but the server's metrics do not show it: {error}"
         ));

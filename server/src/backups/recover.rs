@@ -61,7 +61,7 @@ struct RecoveryDocument<'a> {
     data_dir: &'a str,
     /// Servers of the ensemble, according to the data.
     members: Vec<u8>,
-    /// Zxids can be compared only within one incarnation. Null for the data of older releases.
+    /// Zxids can be compared only within one incarnation. Null for data without one.
     founding_id: Option<String>,
     /// Tells the histories of disks without an incarnation id apart.
     timeline_id: Option<String>,

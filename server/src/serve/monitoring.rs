@@ -96,7 +96,9 @@ impl Listeners {
             header_timeout: HEADER_TIMEOUT,
             idle_timeout: IDLE_TIMEOUT,
             shared_connections: quorate_gateway::Config::default().shared_connections,
-            exposition: Some(Exposition::new(move || admin::metrics_without_tenants(inbox.clone(), metrics.clone()))),
+            exposition: Some(Exposition::new(move |format| {
+                admin::metrics_without_tenants(inbox.clone(), metrics.clone(), format)
+            })),
             ..gateway.clone()
         };
         let health = self.health.map(|listener| (listener, health_routes(server, client.clone(), config.clone())));

@@ -1,4 +1,6 @@
 //! `ServiceManager`: reports the state of the server to systemd, for units with `Type=notify` (sd_notify(3)).
+//!
+//! The crate `sd-notify` would not do: it knows no abstract addresses, and blocks while the service manager is busy.
 
 use std::ffi::{OsStr, OsString};
 use std::io;

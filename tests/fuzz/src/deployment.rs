@@ -231,7 +231,9 @@ async fn start_gateway(
         origins: if server.authenticator().is_enabled() { Origins::Any } else { Origins::loopback() },
         cors_origins: vec![ORIGIN.to_owned()],
         flow: handles.flow.clone(),
-        exposition: Some(Exposition::new(move || admin::metrics(handles.inbox.clone(), handles.metrics.clone()))),
+        exposition: Some(Exposition::new(move |format| {
+            admin::metrics(handles.inbox.clone(), handles.metrics.clone(), format)
+        })),
         shutdown: shutdown.clone(),
         ..quorate_gateway::Config::default()
     };

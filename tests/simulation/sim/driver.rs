@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use quorate_proto::peer::v1::MemberAddress;
-use quorate_replica::{Checked, Config, DiskInput, DiskOp, Effects, Halted, MemberLines, SnapshotOp, SpaceLevel};
+use quorate_replica::{Checked, Config, DiskInput, DiskOp, Effects, Halted, SnapshotOp, SpaceLevel};
 use quorate_runtime::durable::{RecoverError, Recovered, recover};
 use quorate_runtime::scheduler::Scheduler;
 use quorate_storage::sim::{Crash, Faults};
@@ -24,7 +24,7 @@ const PREPARE_US: u64 = 1_000;
 pub(crate) const FULL_RETRY_US: u64 = 200_000;
 
 /// The member lines that clients read in `/zookeeper/config`.
-pub(crate) fn member_lines(members: &Members) -> MemberLines {
+pub(crate) fn member_lines(members: &Members) -> String {
     let address =
         |server: ServerId| MemberAddress { peer: format!("server-{server}:7182"), ..MemberAddress::default() };
     quorate_peers::server_lines::format_members(members, |server, _| Some(address(server)))

@@ -139,15 +139,10 @@ impl World {
         self.check_past_trees(&past_trees);
     }
 
-    /// Requires correct times of all later txns, unless a member has stopped forever. If txn times are ahead, a leader
-    /// corrects them only if all members support times that step back. A stopped member may run the first release,
-    /// which does not support them.
+    /// Requires correct times of all later txns.
     fn check_txn_times(&mut self) {
-        let members = self.checker.history.active_members();
-        if members.servers.keys().all(|server| !self.servers[Id::of(*server).0].is_retired) {
-            self.advance_by(2 * limits::TICK_MS * 1000);
-            self.checker.lifetimes.are_clocks_correct = true;
-        }
+        self.advance_by(2 * limits::TICK_MS * 1000);
+        self.checker.lifetimes.are_clocks_correct = true;
     }
 
     /// AdminTruth: a change of the members succeeds, and a repetition of the request changes nothing. A transfer of
@@ -344,13 +339,10 @@ impl World {
     /// Whether all running servers follow the same leader and have the same state.
     pub(crate) fn has_converged(&mut self) -> bool {
         let members = self.checker.history.final_members();
-        let lines = member_lines(&members).lines;
+        let lines = member_lines(&members);
         let shows_members = |tree: &Tree| {
-            // The last line shows the znode's mzxid if all members support `Features::CONFIG_VERSIONS`, and otherwise
-            // the version of the members.
             let mzxid = tree.stat(quorate_tree::CONFIG).map_or(Zxid::ZERO, |stat| stat.mzxid);
-            let versions = [mzxid, members.version].map(|version| format!("{lines}version={:x}", version.0));
-            data(tree, quorate_tree::CONFIG).is_some_and(|text| versions.contains(&text))
+            data(tree, quorate_tree::CONFIG) == Some(format!("{lines}version={:x}", mzxid.0))
         };
         let all_run = self.servers.iter().all(|server| server.process.is_some() != server.is_retired);
         let statuses = self.statuses();
@@ -388,10 +380,6 @@ impl World {
         let changes = self.checker.history.changes();
         let flips = self.checker.history.access_flips();
         let restored = self.checker.restores.last(last);
-        let knows_all_features = self.servers[leader.0]
-            .process
-            .as_ref()
-            .is_some_and(|process| process.replica.remembered_features().is_some());
         for server in &self.servers {
             let Some(process) = &server.process else { continue };
             let tree = process.replica.tree();
@@ -399,9 +387,7 @@ impl World {
             assert_eq!((tree.applied(), tree.digest()), (last, replayed.digest()), "Digest: final state of {id}");
             assert!(tree.quotas().eq(replayed.quotas()), "QuotaTruth: {id} has wrong quotas or usage");
             tenants::check_usage(tree);
-            // Before the first use of the registry, the leader waits until every member has announced support for it.
-            let may_write = knows_all_features || !tree.tenants().is_empty();
-            let lacks_checkpoint = self.swarm.has_tenants && may_write && tree.needs_checkpoint(0);
+            let lacks_checkpoint = self.swarm.has_tenants && tree.needs_checkpoint(0);
             assert!(!lacks_checkpoint, "Liveness: at {id}, revocations have no checkpoint");
             alarms::check_end(&self.servers, &process.replica.status(), self.swarm.network.is_like_tcp);
             self.checker.sessions.check(tree);

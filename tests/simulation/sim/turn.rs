@@ -304,12 +304,12 @@ impl World {
     }
 
     /// Checks whether a server can listen on a new address, and reports the result to its replica.
-    fn check_address(&mut self, id: Id, AddressCheck { number, server, address }: AddressCheck) {
+    fn check_address(&mut self, id: Id, AddressCheck { number, address }: AddressCheck) {
         let is_unavailable = address == UNAVAILABLE_ADDRESS;
         self.count(if is_unavailable { "addresses refused" } else { "addresses accepted" });
         let refusal = is_unavailable.then(|| "the address is in use".to_owned());
         if let Some(process) = &mut self.servers[id.0].process {
-            process.arrivals.push_peer_event(Input::AddressChecked { number, server, refusal });
+            process.arrivals.push_peer_event(Input::AddressChecked { number, refusal });
             self.wake(id);
         }
     }

@@ -154,7 +154,7 @@ fn invalid_arguments_are_rejected() {
         "whoami --token secret",
         "tenant",
         "tenant create shop --znodes many",
-        "tenant create shop --bytes 5MB",
+        "tenant create shop --bytes 5M",
         "tenant set --znodes 5",
         // An empty variable in a script must not give access to the znodes of all tenants.
         "deleteall /a --tenant ''",

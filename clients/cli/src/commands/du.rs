@@ -5,11 +5,11 @@ use comfy_table::{CellAlignment, Table, presets};
 use quorate_client::Client;
 use quorate_client::ops::{Size, SubtreeSize};
 use quorate_json::SizeDocument;
+use quorate_text::size;
 
 use crate::exit::Failure;
 use crate::printer::Printer;
 use crate::report::print_message;
-use crate::size;
 use crate::text::count_of;
 
 pub(crate) const EXAMPLES: &str = "\

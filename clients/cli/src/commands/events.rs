@@ -4,7 +4,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
-use quorate_client::{Client, Reason, proto};
+use quorate_client::{Client, proto};
 use quorate_json::{EventDocument, EventsDocument, Timestamp, parse_rfc3339};
 
 use crate::document::parse_id;
@@ -45,13 +45,7 @@ impl Events {
             path: self.path.as_deref().map(|path| client.outside_chroot(path).1).unwrap_or_default(),
             session_id: self.session.unwrap_or(0),
         };
-        let response = match client.cluster_events(request.clone()).await {
-            Err(error) if error.reason() == Reason::Unimplemented => {
-                let message = "this server runs a release without events: upgrade it, or choose another with --server";
-                return Err(Failure::Other(message.to_owned()));
-            }
-            response => response?,
-        };
+        let response = client.cluster_events(request.clone()).await?;
         let document = EventsDocument::new(&request, &response);
         if printer.is_json() {
             return printer.json(&document);
@@ -96,7 +90,7 @@ fn parse_age(text: &str) -> Result<Duration, String> {
         Some(time_ms) => {
             SystemTime::now().duration_since(UNIX_EPOCH + Duration::from_millis(time_ms.unsigned_abs())).ok()
         }
-        None => quorate_text::duration::parse(text, &["ms", "s", "m", "h", "d"]),
+        None => quorate_text::duration::parse(text),
     };
     let forms = "use an age such as 10m, 2h or 7d, or a past time such as 2026-11-21T09:08:35Z";
     age.filter(|age| age.as_millis() > 0).ok_or_else(|| forms.to_owned())

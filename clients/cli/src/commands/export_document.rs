@@ -64,8 +64,7 @@ pub(super) struct Attributes {
 }
 
 /// A copy has new metadata, so an import accepts any value. It only looks how many children the znode has had, and in
-/// which tenant it was. The tenant stands here, in the metadata of the top, because the programs up to 0.1.5 refuse a
-/// file that has an unknown key anywhere else.
+/// which tenant it was. The tenant stands in the metadata of the top.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(untagged)]
 enum ExportedStat {

@@ -129,9 +129,7 @@ impl History {
                 printer.json(&ChangeDocument::new(page, at, data_text))?;
                 continue;
             }
-            // A server up to 0.1.4 sends no times, but the stat has one unless the znode was deleted.
-            let written_ms = (change.kind != EventKind::Deleted).then_some(change.stat.mtime_ms);
-            let fields = txn_fields(change.zxid, page.times_ms.get(at).copied().or(written_ms), author);
+            let fields = txn_fields(change.zxid, page.times_ms.get(at).copied(), author);
             if self.recursive && listing.txn.replace(change.zxid) != Some(change.zxid) {
                 printer.line(&fields)?;
             }

@@ -44,11 +44,6 @@ struct PathDocument<'a> {
 }
 
 impl List {
-    /// Returns the arguments of `ls2`, which is `ls -s`.
-    pub(crate) fn with_stat(self) -> List {
-        List { stat: true, ..self }
-    }
-
     pub(crate) async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
         let zxid = self.show(client, printer).await?;
         wait_for_change(self.watch_scope(), client, zxid, printer).await

@@ -4,12 +4,12 @@ use clap::{Args, Subcommand};
 use comfy_table::{Table, presets};
 use quorate_client::{Client, Error, Tenant, TenantLimits};
 use quorate_json::TenantDocument;
+use quorate_text::size;
 use serde::Serialize;
 
 use crate::exit::{Failure, with_exit_codes};
 use crate::printer::Printer;
 use crate::report::print_message;
-use crate::size;
 use crate::text::count_of;
 
 pub(crate) const EXAMPLES: &str = "\
@@ -309,7 +309,6 @@ fn details(tenant: &Tenant) -> Table {
     };
     let [znodes, data, sessions] = usage(tenant);
     let limits = &tenant.limits;
-    // Servers of earlier releases do not report it.
     let overhead =
         tenant.overhead.map_or("unknown".to_owned(), |overhead| compare(overhead.bytes, overhead.limit, size::format));
     let rows = [
@@ -384,7 +383,7 @@ mod tests {
         expected.bytes = Some(1 << 30);
         expected.watches = None;
         assert_eq!(changes.apply_to(TenantLimits::default()), expected);
-        assert!(parse_count("many").is_err() && parse_size("5MB").is_err());
+        assert!(parse_count("many").is_err() && parse_size("5M").is_err());
     }
 
     #[test]

@@ -14,7 +14,7 @@ pub struct Tenant {
     pub limits: TenantLimits,
     /// What the tenant uses.
     pub usage: TenantUsage,
-    /// The memory that the tenant takes besides its data. `None` if the server has an earlier release.
+    /// The memory that the tenant takes besides its data.
     pub overhead: Option<TenantOverhead>,
     /// The txn that last changed the state or the limits.
     pub mzxid: u64,

@@ -31,12 +31,6 @@ impl ConnectionPool {
         ConnectionPool { first, more: Mutex::default(), spare: Mutex::default(), fresh: FreshConnections::default() }
     }
 
-    /// Returns a pool that has connections only to servers that read tokens: this one, or a new one.
-    pub(crate) fn with_token_support(self: &Arc<Self>) -> Arc<ConnectionPool> {
-        let first = self.first.with_token_support();
-        first.map_or_else(|| Arc::clone(self), |first| Arc::new(ConnectionPool::new(Arc::new(first))))
-    }
-
     /// Connection that stays open without streams.
     pub(crate) fn first(&self) -> &Arc<ConnectionManager> {
         &self.first

@@ -19,7 +19,6 @@ use super::race::Race;
 use super::receive_limiter::ReceiveLimiter;
 use super::transfer_monitor::TransferMonitor;
 use super::transfer_progress::TransferProgress;
-use crate::connection::standard_services;
 use crate::connection::tls::{self, Tls};
 use crate::error::root_cause;
 
@@ -72,8 +71,6 @@ pub(crate) struct Dialer {
     races: Arc<[Race]>,
     /// The shortest round trip to each of the `addresses`. Longer ones include waits for a busy process.
     round_trips: Arc<Mutex<Vec<Duration>>>,
-    /// Whether connections to servers that ignore tokens fail.
-    needs_token_support: bool,
 }
 
 impl Dialer {
@@ -88,7 +85,6 @@ impl Dialer {
             receive_limiter: None,
             is_for_watches: false,
             tls,
-            needs_token_support: false,
         }
     }
 
@@ -116,15 +112,6 @@ impl Dialer {
 
     pub(crate) fn for_watches(&self) -> Dialer {
         Dialer { is_for_watches: true, ..self.clone() }
-    }
-
-    /// Sets whether connections to servers that ignore tokens fail.
-    pub(crate) fn require_token_support(self, is_required: bool) -> Dialer {
-        Dialer { needs_token_support: is_required, ..self }
-    }
-
-    pub(crate) fn needs_token_support(&self) -> bool {
-        self.needs_token_support
     }
 
     pub(crate) fn address_count(&self) -> usize {
@@ -208,9 +195,6 @@ impl Dialer {
         // tonic does not wait for the server's first bytes, but only they show that the server works.
         probe_result.await.unwrap_or_else(|_| Err("the connection broke".to_owned()))?;
         let round_trip = began.elapsed();
-        if self.needs_token_support {
-            standard_services::check_token_support(channel.clone()).await?;
-        }
         Ok(Dialed { channel, transfers, breaker, round_trip })
     }
 }

@@ -1,5 +1,5 @@
-//! Calls of gRPC's standard services: the health check, and whether a server reads tokens. The generated code lacks
-//! their messages, so requests and responses are encoded bytes here.
+//! Calls of gRPC's standard service for health checks. The generated code lacks its messages, so requests and responses
+//! are encoded bytes here.
 
 use bytes::{Buf as _, BufMut as _, Bytes};
 use futures_util::future::BoxFuture;
@@ -13,7 +13,7 @@ use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::codegen::http;
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::Channel;
-use tonic::{Code, Request, Response, Status};
+use tonic::{Request, Response, Status};
 use tower::ServiceExt as _;
 
 use crate::{Client, Error};
@@ -43,7 +43,7 @@ impl Client {
     /// Whether the connected server answers reads with [`crate::Consistency::Local`]. This needs no permission.
     ///
     /// # Errors
-    /// See [`Error`]. Older servers do not know this check.
+    /// See [`Error`].
     pub async fn serves_local_reads(&self) -> Result<bool, Error> {
         self.check_health(HealthCheck::LocalReads).await
     }
@@ -61,52 +61,23 @@ pub(crate) async fn check_health(channel: Channel, check: HealthCheck) -> Result
         HealthCheck::Writes => HEALTH_REQUEST,
         HealthCheck::LocalReads => LOCAL_HEALTH_REQUEST,
     };
-    let response = call(channel, HEALTH_PATH, request).await?;
+    let response = call(channel, request).await?;
     Ok(**response.get_ref() == SERVING)
 }
 
 /// Whether the reply to a health check comes through a proxy. Proxies add the header `server`, a server does not.
 pub(crate) async fn is_behind_proxy(channel: Channel) -> bool {
-    call(channel, HEALTH_PATH, HEALTH_REQUEST).await.is_ok_and(|response| response.metadata().contains_key("server"))
-}
-
-/// Path of the RPC that describes the server's API. It needs no credentials.
-const REFLECTION_PATH: &str = "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo";
-
-/// An encoded `ServerReflectionRequest`. Its `file_containing_symbol` is a field of the API that servers of the first
-/// release lack.
-const REFLECTION_REQUEST: &[u8] = b"\x22\x2aquorate.v1.WhoAmIResponse.token_expires_ms";
-
-/// Checks that a server reads tokens. Servers of the first release ignore them. To them, all calls that a gateway makes
-/// for its callers would be calls of the gateway itself. The error is a message for users.
-pub(crate) async fn check_token_support(channel: Channel) -> Result<(), String> {
-    match call(channel, REFLECTION_PATH, REFLECTION_REQUEST).await {
-        Ok(_) => Ok(()),
-        Err(status) => check_status(&status),
-    }
-}
-
-fn check_status(status: &Status) -> Result<(), String> {
-    match status.code() {
-        Code::NotFound => Err("the server ignores tokens: update it".to_owned()),
-        // All servers have this RPC, so a proxy has refused it. Then the check assumes that the server reads tokens.
-        Code::Unimplemented => Ok(()),
-        _ => Err(format!("cannot check whether the server reads tokens: {}", status.message())),
-    }
+    call(channel, HEALTH_REQUEST).await.is_ok_and(|response| response.metadata().contains_key("server"))
 }
 
 /// Sends a request, and returns the first response.
 /// The future is boxed, so that its code is not compiled again with each caller.
-fn call(
-    channel: Channel,
-    path: &'static str,
-    request: &'static [u8],
-) -> BoxFuture<'static, Result<Response<Bytes>, Status>> {
+fn call(channel: Channel, request: &'static [u8]) -> BoxFuture<'static, Result<Response<Bytes>, Status>> {
     Box::pin(async move {
         let mut grpc = Grpc::new(channel.map_response(check_status_details));
         grpc.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
         let request = Request::new(Bytes::from_static(request));
-        grpc.unary(request, PathAndQuery::from_static(path), RawCodec).await
+        grpc.unary(request, PathAndQuery::from_static(HEALTH_PATH), RawCodec).await
     })
 }
 
@@ -156,28 +127,5 @@ impl Decoder for RawCodec {
 
     fn decode(&mut self, message: &mut DecodeBuf<'_>) -> Result<Option<Bytes>, Status> {
         Ok(Some(message.copy_to_bytes(message.remaining())))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use quorate_proto::v1;
-
-    use super::*;
-
-    #[test]
-    fn request_names_a_field_of_the_api() {
-        let (header, symbol) = REFLECTION_REQUEST.split_at(2);
-        assert_eq!(usize::from(header[1]), symbol.len());
-        let field = symbol.rsplit(|byte| *byte == b'.').next().expect("a name");
-        assert!(v1::FILE_DESCRIPTOR_SET.windows(field.len()).any(|bytes| bytes == field));
-    }
-
-    #[test]
-    fn only_a_server_without_the_field_ignores_tokens() {
-        let check = |code| check_status(&Status::new(code, "cause"));
-        assert!(check(Code::NotFound).is_err_and(|error| error.contains("update it")));
-        assert!(check(Code::Unavailable).is_err_and(|error| error.ends_with(": cause")));
-        assert_eq!(check(Code::Unimplemented), Ok(()));
     }
 }

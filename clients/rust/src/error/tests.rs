@@ -103,7 +103,7 @@ fn server_states_whether_a_write_may_be_applied() {
     };
     assert_eq!(stated(Some(true)), (true, false));
     assert_eq!(stated(Some(false)), (false, true));
-    assert_eq!(stated(None), (true, false), "servers of the first release state nothing");
+    assert_eq!(stated(None), (true, false));
 }
 
 #[test]

@@ -393,7 +393,7 @@ impl ZnodeService for FakeServer {
         &self,
         _: Request<v1::StreamChangesRequest>,
     ) -> Result<Response<Self::StreamChangesStream>, Status> {
-        Err(Status::unimplemented("as a server of 0.1.6"))
+        unimplemented()
     }
 
     async fn search(&self, _: Request<v1::SearchRequest>) -> Result<Response<Self::SearchStream>, Status> {
@@ -415,8 +415,7 @@ impl ZnodeService for FakeServer {
         &self,
         _: Request<v1::ListChangesRequest>,
     ) -> Result<Response<v1::ListChangesResponse>, Status> {
-        // As a server of 0.1.4, which ignores `recursive`.
-        Ok(Response::new(v1::ListChangesResponse::default()))
+        unimplemented()
     }
 
     async fn get(&self, request: Request<v1::GetRequest>) -> Result<Response<v1::GetResponse>, Status> {

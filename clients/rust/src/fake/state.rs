@@ -99,8 +99,6 @@ pub(crate) struct EnsembleState {
     pub(crate) revocations: Vec<v1::RevokeTokensRequest>,
     /// Tokens that clients have sent on open streams.
     pub(crate) newer_tokens: Vec<String>,
-    /// Whether the servers are of the first release, which ignores tokens.
-    pub(crate) ignores_tokens: bool,
 }
 
 /// Fault of a stream of watches.
@@ -150,7 +148,6 @@ impl Default for EnsembleState {
             tenants: BTreeMap::new(),
             revocations: Vec::new(),
             newer_tokens: Vec::new(),
-            ignores_tokens: false,
         }
     }
 }

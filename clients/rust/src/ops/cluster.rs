@@ -18,7 +18,7 @@ impl Client {
     }
 
     /// Reads whether the leader rejects writes that exceed hard limits of quotas, which depends on its settings. `None`
-    /// if the connected server knows no leader, or if that server or the leader is of the first release.
+    /// if the connected server knows no leader.
     pub fn enforces_quotas(&self) -> ClusterCall<GetQuotaEnforcement> {
         ClusterCall::new(self, GetQuotaEnforcement)
     }
@@ -189,8 +189,7 @@ impl StatusDetails {
     /// Whether a server's host has answered that the server does not run. `None` if no connection has failed.
     #[must_use]
     pub fn is_stopped(&self, server_id: u32) -> Option<bool> {
-        // Servers of earlier releases have only the reason.
-        self.failure(server_id).map(|failure| !(failure.running || failure.unanswered || failure.reason == "timed out"))
+        self.failure(server_id).map(|failure| !(failure.running || failure.unanswered))
     }
 }
 

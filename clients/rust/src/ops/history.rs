@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use quorate_proto::v1;
 use quorate_proto::v1::stream_changes_request::Since;
-use tonic::Status;
 
 use super::rpc::{Reply, Rpc, RpcOperation};
 use super::streamed::{Batch, LogProgress, OnProgress, Streamed};
@@ -64,7 +63,7 @@ impl Rpc<ListChanges> {
     }
 
     /// Sets whether the changes of all descendants are listed too. A page can then end within a txn, so the next one
-    /// needs [`Self::before_index`]. With a server up to 0.1.4, this fails with [`crate::Reason::Unimplemented`].
+    /// needs [`Self::before_index`].
     pub fn recursive(mut self, recursive: bool) -> Rpc<ListChanges> {
         self.operation.request.recursive = recursive;
         self
@@ -105,7 +104,7 @@ impl Rpc<ListChanges> {
     /// ```
     ///
     /// # Errors
-    /// See [`Error`]; [`crate::Reason::Unimplemented`] at a server up to 0.1.6.
+    /// See [`Error`].
     pub async fn continue_on_disk(
         self,
         since: Option<PointInTime>,
@@ -145,19 +144,17 @@ impl Rpc<ListChanges> {
 pub struct History {
     /// Newest first, with their data and, if known, the previous data.
     pub changes: Vec<Event>,
-    /// For each change, the time of its txn in milliseconds since the Unix epoch. Servers up to 0.1.4 send none.
+    /// For each change, the time of its txn in milliseconds since the Unix epoch.
     pub times_ms: Vec<i64>,
-    /// For each change, who has made its txn; `None` unless the servers had the setting `record_authors`. Servers up to
-    /// 0.1.5 send none.
+    /// For each change, who has made its txn; `None` unless the servers had the setting `record_authors`.
     pub authors: Vec<Option<Author>>,
     /// For each change, the kind of its znode; `None` if the server has read the change from its log at its start.
-    /// Servers up to 0.1.5 send none.
     pub kinds: Vec<Option<ZnodeKind>>,
-    /// For each change, whether its txn has also changed znodes outside of the subtree. Servers up to 0.1.6 send none.
+    /// For each change, whether its txn has also changed znodes outside of the subtree.
     pub reaches_outside: Vec<bool>,
     /// The server has all changes after this txn.
     pub since: u64,
-    /// About the time of that txn; 0 if there is none. Servers up to 0.1.6 send none.
+    /// About the time of that txn; 0 if there is none.
     pub since_time_ms: Option<i64>,
     /// Whether [`Rpc::continue_on_disk`] may find earlier changes.
     pub may_continue_on_disk: bool,
@@ -174,11 +171,7 @@ impl RpcOperation for ListChanges {
 
     async fn call(mut self, client: &Client, transport: AuthorizedTransport, timeout: Duration) -> Reply<History> {
         raise_min_zxid(&mut self.request.options, client.core.observed.min_zxid());
-        let recursive = self.request.recursive;
         let response = transport.unary(timeout, self.request).await?;
-        if recursive && !response.recursive {
-            return Err(Status::unimplemented("this server cannot list the changes of a subtree: update the servers"));
-        }
         Ok((response.header, History::from_wire(response, client)))
     }
 }

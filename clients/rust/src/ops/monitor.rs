@@ -3,15 +3,13 @@
 use std::time::Duration;
 
 use quorate_proto::v1;
-use tonic::Code;
 
 use super::rpc::{Reply, Rpc, RpcOperation};
 use crate::Client;
 use crate::connection::authorized_transport::AuthorizedTransport;
 
 impl Client {
-    /// Reads the figures of all servers, with their samples of the last `history`. Needs the scope `cluster:read`. If
-    /// the connected server is of an older release, the reply has only its status, and no figures.
+    /// Reads the figures of all servers, with their samples of the last `history`. Needs the scope `cluster:read`.
     pub fn servers(&self, history: Duration) -> Rpc<v1::ListServersRequest> {
         Rpc::new(self, v1::ListServersRequest { history_ms: history.as_millis().try_into().unwrap_or(u64::MAX) })
     }
@@ -57,23 +55,7 @@ impl RpcOperation for v1::ListServersRequest {
     const WRITES: bool = false;
 
     async fn call(self, _: &Client, transport: AuthorizedTransport, timeout: Duration) -> Reply<Self::Output> {
-        let response = match transport.clone().unary(timeout, self).await {
-            Err(refused) if refused.code() == Code::Unimplemented => {
-                let status = transport.unary(timeout, v1::StatusRequest {});
-                without_figures(status.await?)
-            }
-            response => response?,
-        };
+        let response = transport.unary(timeout, self).await?;
         Ok((response.status.as_ref().and_then(|status| status.header), response))
     }
-}
-
-fn without_figures(status: v1::StatusResponse) -> v1::ListServersResponse {
-    let server = |&v1::Member { server_id, .. }: &v1::Member| {
-        let text = "the server that answers runs an older release".to_owned();
-        let absence = v1::Absence { server_id, reason: v1::AbsenceReason::OlderRelease.into(), text };
-        v1::Server { server_id, figures: None, absence: Some(absence) }
-    };
-    let servers = status.members.iter().map(server).collect();
-    v1::ListServersResponse { status: Some(status), reconfiguring: false, servers }
 }

@@ -83,8 +83,7 @@ impl TakeSnapshot {
         self
     }
 
-    /// Includes the id of the timeline, so that the backup has the digest that [`Client::digest`] returns. `quorate` of
-    /// the first release cannot read such a backup.
+    /// Includes the id of the timeline, so that the backup has the digest that [`Client::digest`] returns.
     pub fn with_timeline(mut self) -> Self {
         self.with_timeline = true;
         self

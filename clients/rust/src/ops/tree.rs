@@ -82,8 +82,7 @@ impl StreamTree {
     }
 
     /// Streams the tree as it was, with the znodes that the caller could read then and may read now. The call fails
-    /// with [`Reason::Compacted`] if the server's history does not reach back that far, and with
-    /// [`Reason::Unimplemented`] at a server up to 0.1.5.
+    /// with [`Reason::Compacted`] if the server's history does not reach back that far.
     /// ```no_run
     /// # use quorate_client::PointInTime;
     /// # async fn example(client: quorate_client::Client, mistake: u64) -> Result<(), quorate_client::Error> {
@@ -98,7 +97,6 @@ impl StreamTree {
 
     /// Lets the server read the state of [`Self::at`] from its log on disk, if its memory does not reach back that far.
     /// That takes seconds, during which `on_progress` is called. The time limit then applies to each of these reports.
-    /// Servers up to 0.1.6 ignore this.
     pub fn or_from_disk(mut self, on_progress: impl Fn(LogProgress) + Send + Sync + 'static) -> Self {
         self.request.from_disk = true;
         self.on_progress = Some(OnProgress(Arc::new(on_progress)));
@@ -122,33 +120,17 @@ impl StreamTree {
             PointInTime::TimeMs(time_ms) => v1::stream_tree_request::At::AtTimeMs(time_ms),
         });
         let request = |options| v1::StreamTreeRequest { at, options, ..self.request.clone() };
-        let mut opened = Streamed::open(self.client, &self.options, request).await.map(Tree);
-        if let (Ok(tree), Some(on_progress)) = (&mut opened, &self.on_progress) {
+        let mut tree = Tree(Streamed::open(self.client, &self.options, request).await?);
+        if let Some(on_progress) = &self.on_progress {
             tree.0.wait_for_log(on_progress, self.options.timeout).await?;
         }
-        match self.at {
-            Some(point) => confirmed(point, opened).await,
-            None => opened,
+        if self.at.is_none() || tree.0.has_items() {
+            return Ok(tree);
         }
+        // The root did not exist then. The error that says so follows the first response.
+        tree.try_next().await?;
+        Err(Error::new(Reason::Protocol, "the server has sent a tree without its root"))
     }
-}
-
-/// Checks that the server has answered for `point`. An older server ignores it, and answers for the present.
-async fn confirmed(point: PointInTime, opened: Result<Tree, Error>) -> Result<Tree, Error> {
-    let unconfirmed = || Error::new(Reason::Unimplemented, "this server cannot read the past: update the servers");
-    let mut tree = match opened {
-        Err(error) if error.reason() == Reason::NoNode => return Err(unconfirmed()),
-        opened => opened?,
-    };
-    if tree.point() != Some(point) {
-        return Err(unconfirmed());
-    }
-    if tree.0.has_items() {
-        return Ok(tree);
-    }
-    // The root did not exist then. The error that says so follows the confirmation.
-    tree.try_next().await?;
-    Err(Error::new(Reason::Protocol, "the server has sent a tree without its root"))
 }
 
 impl IntoFuture for StreamTree {
@@ -172,14 +154,6 @@ impl Tree {
     #[must_use]
     pub fn zxid(&self) -> u64 {
         self.0.last.zxid
-    }
-
-    /// The point in the past that the server has confirmed.
-    fn point(&self) -> Option<PointInTime> {
-        Some(match self.0.last.at? {
-            v1::stream_tree_response::At::AtZxid(zxid) => PointInTime::Zxid(zxid),
-            v1::stream_tree_response::At::AtTimeMs(time_ms) => PointInTime::TimeMs(time_ms),
-        })
     }
 }
 

@@ -45,13 +45,12 @@ impl From<&v1::ReplyHeader> for Header {
 pub struct Timeline {
     /// Random; never 0.
     pub id: u64,
-    /// Zxids up to this one are valid in this timeline even if they came without a timeline id, as from servers of the
-    /// first release.
+    /// Zxids up to this one are valid in this timeline even if they came without a timeline id.
     pub unnamed_zxid: u64,
 }
 
 impl Timeline {
-    /// Returns the timeline of a reply; `None` from servers of the first release.
+    /// Returns the timeline of a reply; `None` while the ensemble has not named it yet.
     pub(crate) fn of(header: &v1::ReplyHeader) -> Option<Timeline> {
         (header.timeline_id != 0).then_some(Timeline { id: header.timeline_id, unnamed_zxid: header.unnamed_zxid })
     }

@@ -603,15 +603,6 @@ async fn client_with_own_connections_reads_the_writes_of_the_other() {
     assert!(!std::sync::Arc::ptr_eq(client.core.call_connections(), other.core.call_connections()));
 }
 
-#[tokio::test]
-async fn history_of_a_subtree_fails_if_the_server_ignores_the_descendants() {
-    for_each_access(async |_fake, client| {
-        assert_eq!(client.history("/a").await.unwrap().changes, []);
-        assert_eq!(client.history("/a").recursive(true).await.unwrap_err().reason(), Reason::Unimplemented);
-    })
-    .await;
-}
-
 #[tokio::test(start_paused = true)]
 async fn unrepeatable_write_of_a_gateway_fails_when_its_server_is_left() {
     let fake = FakeEnsemble::default();

@@ -63,20 +63,6 @@ async fn invalid_name_is_not_sent() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn servers_that_ignore_tenants_are_not_used() {
-    let fake = FakeEnsemble::default();
-    // Servers of the first release ignore both tokens and tenants.
-    fake.state.lock().ignores_tokens = true;
-    let builder = fake.builder().fail_fast(true);
-    let without_tenant = builder.clone().build();
-    without_tenant.set("/a", "").await.expect("set");
-    for client in [builder.tenant("shop").build(), without_tenant.with_tenant("shop")] {
-        let error = client.set("/a", "").await.expect_err("the znode would be outside of the tenant");
-        assert_eq!((error.reason(), error.maybe_applied()), (Reason::Unreachable, false));
-    }
-}
-
-#[tokio::test(start_paused = true)]
 async fn operators_manage_tenants() {
     let client = FakeEnsemble::default().client();
     let limits = TenantLimits { znodes: Some(10), ..TenantLimits::default() };

@@ -215,25 +215,8 @@ async fn callers_of_a_gateway_share_its_connection() {
         assert_eq!(error.reason(), Reason::AuthFailed);
         let state = fake.state.lock();
         let expected = [Some("alice"), Some("bob"), None].map(forwarded_credentials);
-        // The first RPC checks that the server reads tokens.
-        assert_eq!(state.credentials[1..], expected);
+        assert_eq!(state.credentials, expected);
         assert_eq!(state.connections, 1);
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn gateway_does_not_use_servers_that_ignore_tokens() {
-    for access in [Access::Channel, Access::Unary] {
-        let fake = FakeEnsemble::default();
-        fake.state.lock().ignores_tokens = true;
-        let builder = fake.builder().access(access).fail_fast(true);
-        let gateway = builder.clone().forwards_tokens().allow_token_without_tls().build();
-        for caller in [gateway.with_token("alice"), gateway] {
-            let error = caller.set("/a", "").await.expect_err("all callers would be the gateway");
-            assert_eq!((error.reason(), error.maybe_applied()), (Reason::Unreachable, false));
-            assert!(error.message().contains("the server ignores tokens"), "{error}");
-        }
-        builder.build().set("/a", "").await.expect("other programs can use the server");
     }
 }
 

@@ -81,12 +81,6 @@ impl OpenStream {
         let _ = self.requests.try_send(Box::new(v1::WatchRequest { action: Some(action) }));
         self.newest_token = Some(token);
     }
-
-    /// Whether the server may have ended the stream because of a newer token: servers of the first release reject a
-    /// newer token as an unknown action.
-    fn may_have_rejected_newer_token(&self, error: &Error) -> bool {
-        error.reason() == Reason::BadArguments && self.newest_token != self.first_token
-    }
 }
 
 impl WatchStream {
@@ -317,8 +311,7 @@ impl WatchStream {
     /// Handles an error that the present stream has returned.
     async fn on_stream_end(&mut self, error: &Error) {
         let Some(open) = self.stream.take() else { return };
-        let has_newer_token = open.may_have_rejected_newer_token(error)
-            || self.core.credentials.try_replace(open.first_token.as_ref(), error).await;
+        let has_newer_token = self.core.credentials.try_replace(open.first_token.as_ref(), error).await;
         self.on_failed_stream(&open.connection, error, has_newer_token).await;
     }
 

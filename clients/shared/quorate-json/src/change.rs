@@ -16,7 +16,7 @@ pub struct ChangeDocument<'a> {
     /// `created`, `changed` or `deleted`.
     #[schema(example = "changed")]
     r#type: &'static str,
-    /// The znode. Servers up to 0.1.4 leave it out.
+    /// The znode.
     #[schema(required = false, example = "/app/color")]
     path: &'a str,
     /// The txn of the change.
@@ -25,16 +25,15 @@ pub struct ChangeDocument<'a> {
     /// Index of the change within its txn.
     #[schema(example = 0)]
     index: u32,
-    /// Time of the txn, on the leader's clock. Servers up to 0.1.4 leave it out.
+    /// Time of the txn, on the leader's clock.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = String, required = false, format = DateTime, example = "2026-11-21T09:10:02.007Z")]
     time: Option<Timestamp>,
-    /// Who has made the txn. Null if the servers did not record that: see their setting `record_authors`. Servers up to
-    /// 0.1.5 leave it out.
+    /// Who has made the txn. Null if the servers did not record that: see their setting `record_authors`.
     #[schema(required = false)]
     author: Option<AuthorDocument>,
     /// The kind of the znode: `persistent`, `ephemeral`, `container` or `ttl`. Missing if the server has read the
-    /// change from its log at its start. Servers up to 0.1.5 leave it out.
+    /// change from its log at its start.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = String, required = false, example = "persistent")]
     mode: Option<&'static str>,

@@ -18,7 +18,7 @@ pub struct EventsDocument<'a> {
     /// The oldest first.
     pub events: Vec<EventDocument<'a>>,
     /// What may be missing and why, for people.
-    #[schema(example = json!(["server 3 has not answered, so its events are missing: it runs an older release"]))]
+    #[schema(example = json!(["server 3 has not answered, so its events are missing: no answer within 1.0 s"]))]
     pub notes: Vec<String>,
     /// The servers that were asked, ordered by id.
     sources: Vec<SourceDocument<'a>>,

@@ -14,7 +14,6 @@ pub enum Mode {
     #[default]
     Persistent,
     /// Persistent, with ten digits appended to the name: the number of children created in the parent so far.
-    #[serde(alias = "persistent-sequential")]
     Sequential,
     /// Deleted when the request's session ends.
     Ephemeral,

@@ -70,20 +70,15 @@ pub struct Ensemble {
     pub details: StatusDetails,
     pub servers: Vec<proto::Server>,
     is_reconfiguring: bool,
-    /// What the status has of the figures of the server that answered. An older release reports no others.
-    own_figures: ServerFigures,
 }
 
 impl From<proto::ListServersResponse> for Ensemble {
     fn from(response: proto::ListServersResponse) -> Ensemble {
         let status = response.status.unwrap_or_default();
         let details = StatusDetails::from(&status);
-        let (memory_bytes, memory_limit_bytes) = details.memory_bytes;
-        let now = Some(proto::ServerSample { memory_bytes, ..Default::default() });
-        let own_figures = ServerFigures { now, memory_limit_bytes, storage: status.storage, ..Default::default() };
         let servers = response.servers;
         let is_reconfiguring = response.reconfiguring;
-        Ensemble { status: status.into(), details, servers, is_reconfiguring, own_figures }
+        Ensemble { status: status.into(), details, servers, is_reconfiguring }
     }
 }
 
@@ -160,10 +155,7 @@ impl Ensemble {
 
     /// The servers that have reported, with their ids.
     fn figures(&self) -> impl Iterator<Item = (u32, &ServerFigures)> {
-        let own = self.status.header.server_id;
-        let reported = self.servers.iter().filter_map(|server| Some((server.server_id, server.figures.as_ref()?)));
-        let lacks_own = reported.clone().all(|(id, _)| id != own);
-        lacks_own.then_some((own, &self.own_figures)).into_iter().chain(reported)
+        self.servers.iter().filter_map(|server| Some((server.server_id, server.figures.as_ref()?)))
     }
 
     fn figures_of(&self, id: u32) -> Option<&ServerFigures> {
@@ -239,7 +231,6 @@ impl Ensemble {
                 None => String::new(),
             };
             let remedy = match (details.is_stopped(id), who_cannot_reach(id, details)) {
-                _ if self.is_recovery_at_risk() => "keep it off until you have chosen which data to keep".to_owned(),
                 (Some(true), _) => "start it".to_owned(),
                 (_, Some(others)) => format!("{others} cannot reach it. Check its host, and the network"),
                 (_, None) => "check its host, and the network".to_owned(),
@@ -307,23 +298,18 @@ impl Ensemble {
 
 fn of_damage(id: u32, figures: &ServerFigures) -> Option<ClusterProblem> {
     let page = "operating/disks.md#corruption-found-while-the-server-runs";
-    let outcome = match figures.files_unrepaired {
-        Some(true) => {
-            let text = format!(
-                "server {id} has damaged files that are not repaired yet: do not restart it, because its memory may be \
-                 the only copy. If that lasts, take a backup with `quorate backup FILE`, or if that fails, with `quorate \
-                 export /`. Then make room on its disk, or mend what its log names"
-            );
-            return Some(problem(Critical, id, page, text));
-        }
-        Some(false) => "has replaced the damaged data",
-        // An earlier release does not report whether the repair is done.
-        None => "tries to replace such files by a new snapshot",
-    };
+    if figures.files_unrepaired() {
+        let text = format!(
+            "server {id} has damaged files that are not repaired yet: do not restart it, because its memory may be the \
+             only copy. If that lasts, take a backup with `quorate backup FILE`, or if that fails, with \
+             `quorate export /`. Then make room on its disk, or mend what its log names"
+        );
+        return Some(problem(Critical, id, page, text));
+    }
     let count = figures.storage?.damaged_files;
     let text = format!(
-        "server {id} has found {} damaged or missing since its start, and {outcome}: its log names the files. Check the \
-         disk with `dmesg` and `smartctl`",
+        "server {id} has found {} damaged or missing since its start, and has replaced the damaged data: its log \
+         names the files. Check the disk with `dmesg` and `smartctl`",
         count_of(count, "file")
     );
     (count > 0).then(|| problem(Warning, id, page, text))
@@ -487,20 +473,10 @@ mod tests {
         assert!(found[0].2.contains("(server 2: founding 0xf, zxid 0x7)"), "{found:?}");
     }
 
-    #[test]
-    fn no_further_old_member_is_started_if_one_cannot_wait() {
-        let found = judge(|all| {
-            let recovery = proto::Recovery { recovered_id: 1, old_id: 2, zxid: 7, old_can_wait: false };
-            figures(all, 1).recoveries.push(recovery);
-            all.status.as_mut().unwrap().members[2].unreachable = true;
-        });
-        assert!(found[0].2.contains("start no further one") && found[1].2.contains("keep it off"), "{found:?}");
-    }
-
-    /// Gives servers 1 to 3 these keys of the issuer `local`; `-` for an earlier release.
+    /// Gives servers 1 to 3 these keys of the issuer `local`.
     fn judge_keys(keys: [&str; 3], unchanged_ms: u64) -> Vec<String> {
         let found = judge(|all| {
-            for (id, keys) in (1..).zip(keys).filter(|(_, keys)| *keys != "-") {
+            for (id, keys) in (1..).zip(keys) {
                 let keys = keys.split_whitespace().map(str::to_owned).collect();
                 let issuers = vec![proto::TokenIssuer { name: "local".to_owned(), keys, ..Default::default() }];
                 figures(all, id).token_issuers = Some(proto::TokenIssuers { issuers, unchanged_ms });
@@ -516,7 +492,6 @@ mod tests {
             assert_eq!(judge_keys(keys, 120_000).len(), 1, "{keys:?}");
         }
         assert!(judge_keys(["new", "old", "new"], 0)[0].contains("(servers 1, 3: key new; server 2: key old)"));
-        assert!(judge_keys(["new", "-", "new"], 120_000).is_empty());
     }
 
     #[test]
@@ -615,6 +590,5 @@ mod tests {
             "does not follow the leader, and one more failure",
         );
         assert_eq!(judge(|all| figures(all, 2).certificates = certificate(u64::MAX)), []);
-        assert_eq!(judge(|all| absent(all, AbsenceReason::OlderRelease)), []);
     }
 }

@@ -36,12 +36,12 @@ pub struct AbsenceDocument<'a> {
     /// The server's id.
     #[schema(example = 3)]
     pub server_id: u32,
-    /// `down`: the server does not run. `cut_off`: there is no connection, but it may run. `older_release`, which is no
-    /// fault. `no_answer`: it has not answered in time, or is not a member yet.
-    #[schema(example = "older_release")]
+    /// `down`: the server does not run. `cut_off`: there is no connection, but it may run. `no_answer`: it has not
+    /// answered in time, or is not a member yet.
+    #[schema(example = "down")]
     pub reason: &'static str,
     /// The reason, for people.
-    #[schema(example = "it runs an older release")]
+    #[schema(example = "connection refused")]
     pub text: &'a str,
 }
 
@@ -68,10 +68,10 @@ pub struct FiguresDocument<'a> {
     pub process_memory_bytes: Option<u64>,
     /// The memory within which the process stays; null if there is no limit.
     pub process_memory_limit_bytes: Option<u64>,
-    /// The bytes that the process uses for each purpose, by its own estimate. Empty if it has an earlier release.
+    /// The bytes that the process uses for each purpose, by its own estimate.
     #[schema(required = false, value_type = BTreeMap<String, u64>)]
     pub memory_uses: BTreeMap<&'a str, u64>,
-    /// Who waits for memory, who holds it, and who was closed; null if it has an earlier release.
+    /// Who waits for memory, who holds it, and who was closed.
     pub pool: Option<PoolDocument<'a>>,
     /// CPU time of the process, where 100 is one core; null if it is not known.
     #[schema(required)]
@@ -182,8 +182,7 @@ impl<'a> From<&'a proto::Absence> for AbsenceDocument<'a> {
         let reason = match absence.reason() {
             AbsenceReason::Down => "down",
             AbsenceReason::CutOff => "cut_off",
-            AbsenceReason::OlderRelease => "older_release",
-            AbsenceReason::NoAnswer | AbsenceReason::Unspecified => "no_answer",
+            AbsenceReason::NoAnswer | AbsenceReason::OlderRelease | AbsenceReason::Unspecified => "no_answer",
         };
         AbsenceDocument { server_id: absence.server_id, reason, text: &absence.text }
     }

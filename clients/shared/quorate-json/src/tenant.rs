@@ -21,7 +21,7 @@ pub struct TenantDocument<'a> {
     limits: LimitsDocument,
     /// What it uses.
     usage: UsageDocument,
-    /// The memory that it takes besides its data. Missing if the server has an earlier release.
+    /// The memory that it takes besides its data.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     overhead: Option<OverheadDocument>,

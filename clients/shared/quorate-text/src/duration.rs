@@ -1,14 +1,27 @@
-//! Durations as people write them: a whole number and a unit, such as `500ms` or `7d`.
+//! Durations as people write them, such as `500ms`, `1h30m` or `7d`.
 
 use std::time::Duration;
 
-const UNITS_MS: [(&str, u64); 5] = [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000)];
+use jiff::{Span, SpanRelativeTo};
 
-/// Parses a duration in one of these `units`. Returns `None` for other text, and for more seconds than a `u64` holds.
+/// Returns `None` for other text, for a negative duration, and for months and years, whose lengths vary.
 #[must_use]
-pub fn parse(text: &str, units: &[&str]) -> Option<Duration> {
-    let number = text.trim_end_matches(|character: char| character.is_ascii_alphabetic());
-    let (_, unit_ms) = UNITS_MS.iter().find(|(unit, _)| *unit == &text[number.len()..] && units.contains(unit))?;
-    let ms = u128::from(number.parse::<u64>().ok()?) * u128::from(*unit_ms);
-    Some(Duration::from_secs((ms / 1_000).try_into().ok()?) + Duration::from_millis((ms % 1_000) as u64))
+pub fn parse(text: &str) -> Option<Duration> {
+    let span: Span = text.parse().ok()?;
+    span.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?.try_into().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn durations_have_units_of_a_fixed_length() {
+        for (text, ms) in [("0s", 0), ("500ms", 500), ("1.5s", 1_500), ("1h30m", 5_400_000), ("7d", 604_800_000)] {
+            assert_eq!(parse(text), Some(Duration::from_millis(ms)), "{text}");
+        }
+        for invalid in ["", "1", "s", "-1s", "5m ago", "1mo", "1y", "9999999999999999d"] {
+            assert_eq!(parse(invalid), None, "{invalid}");
+        }
+    }
 }

@@ -54,7 +54,7 @@ export async function copyZnodes(tops, verb) {
       return own.map((znode) => ({ ...znode, path: rebase(znode.path, top, to), parentStat }));
     });
     const planned = await planCreations(copies);
-    return { ...planned, ...(await withCounters(planned.operations, copies)), copies };
+    return { ...planned, operations: withCounters(planned.operations, copies), copies };
   }
 
   /** @param {Awaited<ReturnType<typeof plan>>} planned */
@@ -68,7 +68,6 @@ export async function copyZnodes(tops, verb) {
     return [
       exposureWarning(planned),
       gainsWarning(planned),
-      planned.warning && note("warn", planned.warning),
       left &&
         note("warn", `This leaves the protected subtree ${left}. The ACLs are kept, but new children may be open.`),
       inheritance && note("accent", inheritance),

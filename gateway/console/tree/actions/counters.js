@@ -1,15 +1,10 @@
 // Lets copies continue where their originals were: a queue numbers new children above the copied ones, and a container
 // that has had children does not wait for a first one.
 
-import { isProblem } from "../../api/request.js";
-import { transact } from "../../api/znodes.js";
-import { OPEN, OPEN_UNLESS_PROTECTED } from "../../data/acls.js";
+import { OPEN_UNLESS_PROTECTED } from "../../data/acls.js";
 import { parentOf } from "../../data/paths.js";
 
 /** @import { Copy } from "./creations.js" */
-
-const UNSUPPORTED =
-  "Not all servers support copies of queues and containers, so new sequence numbers may be below the copied ones, and empty containers stay. Update the servers first.";
 
 /** For a parent whose stat a file lacks. Ten digits that do not begin with 0 are more likely a time or a date. */
 const CREATIONS_ASSUMED = 1_000_000_000;
@@ -27,11 +22,11 @@ function creationsOf({ path, stat }) {
 const instruction = (/** @type {string} */ id) => ({ scheme: "subtree", id, perms: "cdrwa" });
 
 /**
- * Adds the instructions for that to the creates, if the servers know them.
+ * Adds the instructions for that to the creates.
  * @param {Api.Operation[]} plain @param {Copy[]} copies
- * @returns {Promise<{ operations: Api.Operation[], warning?: string }>}
+ * @returns {Api.Operation[]}
  */
-export async function withCounters(plain, copies) {
+export function withCounters(plain, copies) {
   const byPath = new Map(copies.map((copy) => [copy.path, copy]));
   /** Whether the name ends with a number that the parent of the original has given out. @param {string} path */
   function isNumbered(path) {
@@ -43,19 +38,9 @@ export async function withCounters(plain, copies) {
   const containers = copies.filter(({ mode, ttl_ms }) => mode === "container" || ttl_ms === LOCK_DIRECTORY);
   const emptied = new Set(containers.filter(creationsOf).map(({ path }) => path));
   for (const { path } of copies) emptied.delete(parentOf(path));
-  const operations = plain.map((operation) => {
+  return plain.map((operation) => {
     const ids = [isNumbered(operation.path) ? "numbered" : [], emptied.has(operation.path) ? "emptied" : []].flat();
     if (operation.op !== "create" || ids.length === 0) return operation;
     return { ...operation, acl: [...(operation.acl ?? OPEN_UNLESS_PROTECTED), ...ids.map(instruction)] };
   });
-  const path = operations.find((operation, at) => operation !== plain[at])?.path;
-  if (!path) return { operations };
-  // This txn cannot succeed.
-  const error = await transact([
-    { op: "create", path, acl: [...OPEN, instruction("numbered")] },
-    { op: "check", path, not_exists: true },
-  ]).catch((error) => error);
-  return isProblem(error, "INVALID_ACL", "UNIMPLEMENTED")
-    ? { operations: plain, warning: UNSUPPORTED }
-    : { operations };
 }

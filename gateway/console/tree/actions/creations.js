@@ -106,7 +106,7 @@ export async function planCreations(wanted, { areNew, present, aclAbove, ownEntr
 /** Whether a znode is as an interrupted import leaves a deferred parent. @param {Api.TreeNode} znode @param {Entries} acl */
 function isUnfinished({ data, stat, acl: present = OPEN }, acl) {
   if (present.some(({ id }) => id?.split(":")[0] === MARK.id.split(":")[0])) return stat.aversion === 0;
-  // As releases up to 0.1.4 leave it.
+  // A leftover without a mark.
   if (data !== null || stat.version + stat.aversion > 0 || areSame(present, resolved(acl))) return false;
   return isOpen(present) ? !protects(acl) : areSame(present, resolved([...acl, ...ONLY_ME]));
 }

@@ -101,7 +101,7 @@ async function compare(top, wanted, { deletesOthers, reveals, inherits }) {
     if (!place?.top || isOpen(place.acl))
       throw new Error(`${path} could become open to all callers: choose a private place in a protected subtree`);
   }
-  const { operations, warning } = await withCounters(creation.operations, wanted);
+  const operations = withCounters(creation.operations, wanted);
   const created = pairs.filter(({ path }) => creation.created.has(path));
   const existing = pairs.filter(({ path }) => !creation.created.has(path));
   const opened = existing.filter(({ before, after }) => isOpen(before?.acl) && !isOpen(after.acl)).length;
@@ -112,7 +112,6 @@ async function compare(top, wanted, { deletesOthers, reveals, inherits }) {
   const [withheld, changed] = [differing.filter(isWithheld), differing.filter((pair) => !isWithheld(pair))];
   const masked = created.filter(({ after }) => !inherits && hasHiddenDigest(after)).length;
   const warnings = [
-    warning,
     withheld[0] &&
       `This leaves out ${format.count(withheld.length, "private value")}, because all callers can read ${withheld[0].path} here. Change the ACLs first, or start again with "${REVEALING}".`,
     opened > 0 && `The file has an ACL for ${format.count(opened, "znode")} that all callers can read and change here.`,

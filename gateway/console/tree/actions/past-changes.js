@@ -1,6 +1,5 @@
 // What has happened in a subtree since a transaction, and who did it.
 
-import { isProblem } from "../../api/request.js";
 import { getHistory } from "../../api/znodes.js";
 import { areEqual, decode } from "../../data/bytes.js";
 import { isReserved } from "../../data/paths.js";
@@ -43,11 +42,7 @@ export async function changesAfter(top, at, { recursive = true } = {}) {
   /** @type {string | null | undefined} */
   let page_token;
   do {
-    const query = { recursive, limit: 1000, page_token };
-    // Older servers have only their memory.
-    const page = await getHistory(top, { ...query, from_disk: true, since: String(at) }).catch((error) =>
-      isProblem(error, "UNIMPLEMENTED") ? getHistory(top, query) : Promise.reject(error),
-    );
+    const page = await getHistory(top, { recursive, limit: 1000, page_token, from_disk: true, since: String(at) });
     const later = page.changes.filter(({ zxid }) => BigInt(zxid) > at);
     changes.push(...later.map((change) => ({ path: top, ...change })));
     if (changes.length > CHANGES_MAX) {

@@ -124,7 +124,7 @@ async function planUndo(top, at, withLater) {
     throw new Error(`${exposed.path} was private then or later, and others could read it now: change its ACL first`);
   }
   const creation = await planCreations(created.map(({ after }) => after));
-  const { operations: creates, warning } = await withCounters(creation.operations, wanted);
+  const creates = withCounters(creation.operations, wanted);
   /** @type {Api.Operation[]} */
   const sets = changed.map(({ path, before, after: { data = null, encoding } }) => {
     return { op: "set", path, data, encoding, mzxid: before?.stat.mzxid };
@@ -140,7 +140,6 @@ async function planUndo(top, at, withLater) {
   const warnings = [
     exposureWarning(creation),
     gainsWarning(creation),
-    warning && note("warn", warning),
     chosen.some((change) => change.reaches_outside) &&
       note("warn", `Znodes outside of ${top} were changed in the same transaction. They will stay as they are.`),
     listNote("warn", "These look like queues, in which waiting jobs will go and finished ones return:", [...queues]),

@@ -28,7 +28,7 @@ use super::route;
 /// Interval at which a download checks whether the disk needs the space of its file.
 const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The count in the footer of a backup that has its label. Earlier releases write 0 there, and do not read it.
+/// The count in the footer of a backup that has its label. It is 0 in a backup without a label.
 pub(super) const LABEL_COUNT: usize = 1;
 
 type SnapshotFile = SnapshotCopy<<RealDisk as Disk>::File>;

@@ -6,6 +6,7 @@
 //! | [`flow`] | flow control: reservations for large messages, and eviction of slow clients |
 //! | [`memory`] | admission control: what the process uses its memory for, and which clients it refuses |
 //! | [`subscribers`] | how many streams of events there may be, and for how long |
+//! | [`text_format`] | the formats of metrics |
 //! | [`threads`] | the threads over which connections are spread |
 //! | [`tls`] | certificates, which are reloaded when their files change, and handshakes |
 //! | [`address`] | `HOST:PORT` |
@@ -22,5 +23,6 @@ pub mod log_rate_limiter;
 pub mod memory;
 pub mod panics;
 pub mod subscribers;
+pub mod text_format;
 pub mod threads;
 pub mod tls;

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::{BoxFuture, join_all};
 use quorate_proto::peer::v1::query_request::Question;
-use quorate_types::{Features, ServerId};
+use quorate_types::ServerId;
 
 use super::limits::FILLER_BYTES_MAX;
 use super::query::ask;
@@ -56,9 +56,7 @@ impl<'a> Comparison<'a> {
 
 async fn compare(shared: &Shared, leader: ServerId, question: Question) {
     let mut links = shared.links.lock().clone();
-    links.retain(|server, link| {
-        *server != leader && link.features.borrow().is_some_and(|known| known.contains(Features::LINK_COMPARISONS))
-    });
+    links.retain(|server, link| *server != leader && *link.is_up.borrow());
     let mut questions = Vec::new();
     for (server, link) in &links {
         questions.push(ask(shared, *server, link, &question, Duration::from_secs(1)));

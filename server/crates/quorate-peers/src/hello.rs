@@ -66,6 +66,12 @@ impl fmt::Display for CallKind {
 pub enum HelloRefusal {
     #[error("protocol version {0} instead of {PROTOCOL_VERSION}: run the same release on all servers")]
     ProtocolVersion(u32),
+    #[error(
+        "server {0} runs a release before {oldest}: upgrade it to {oldest} first, or stop all servers and upgrade them \
+         together",
+        oldest = Features::BASELINE_RELEASE
+    )]
+    OldRelease(ServerId),
     #[error("the other server belongs to ensemble {0}: correct `cluster_name` or the addresses of the members")]
     Cluster(ClusterId),
     #[error("the address of server {wanted} leads to server {found}: correct the addresses of the members")]
@@ -101,9 +107,11 @@ pub(super) fn reply(identity: Identity, session_token: u64, refusal: Option<&Hel
         Some(HelloRefusal::Certificate(detail)) => detail.clone(),
         _ => String::new(),
     };
+    // A release that is too old would log only the number of a new reason. Another version makes it log what to do.
+    let protocol_version = PROTOCOL_VERSION + u32::from(matches!(refusal, Some(HelloRefusal::OldRelease(_))));
     let refusal = match refusal {
         None => v1::HelloRefusal::Unspecified,
-        Some(HelloRefusal::ProtocolVersion(_)) => v1::HelloRefusal::ProtocolVersion,
+        Some(HelloRefusal::ProtocolVersion(_) | HelloRefusal::OldRelease(_)) => v1::HelloRefusal::ProtocolVersion,
         Some(HelloRefusal::Cluster(_)) => v1::HelloRefusal::Cluster,
         Some(HelloRefusal::Server { .. }) => v1::HelloRefusal::Server,
         Some(HelloRefusal::Caller(_) | HelloRefusal::RejectedByPeer(_)) => v1::HelloRefusal::Caller,
@@ -111,7 +119,7 @@ pub(super) fn reply(identity: Identity, session_token: u64, refusal: Option<&Hel
         Some(HelloRefusal::Certificate(_)) => v1::HelloRefusal::Certificate,
     };
     v1::HelloReply {
-        protocol_version: PROTOCOL_VERSION,
+        protocol_version,
         cluster_id: identity.cluster.0,
         server_id: identity.server.0.into(),
         session_token,
@@ -133,7 +141,14 @@ pub(super) fn check(identity: Identity, hello: &v1::Hello) -> Result<ServerId, H
         return Err(HelloRefusal::Server { wanted: hello.wanted_server_id, found: identity.server.0.into() });
     }
     let caller = codec::server_id(hello.server_id).filter(|caller| *caller != identity.server);
-    caller.ok_or(HelloRefusal::Caller(hello.server_id))
+    let caller = caller.ok_or(HelloRefusal::Caller(hello.server_id))?;
+    check_release(caller, hello.features)?;
+    Ok(caller)
+}
+
+fn check_release(server: ServerId, features: u64) -> Result<(), HelloRefusal> {
+    let is_recent = Features::from_bits_retain(features).contains(Features::BASELINE);
+    if is_recent { Ok(()) } else { Err(HelloRefusal::OldRelease(server)) }
 }
 
 /// Checks that the reply comes from the server `wanted` and accepts the call.
@@ -147,6 +162,7 @@ pub(super) fn check_reply(identity: Identity, wanted: ServerId, reply: &v1::Hell
     if reply.server_id != u32::from(wanted.0) {
         return Err(HelloRefusal::Server { wanted: wanted.0.into(), found: reply.server_id });
     }
+    check_release(wanted, reply.features)?;
     match v1::HelloRefusal::try_from(reply.refusal) {
         Ok(v1::HelloRefusal::Unspecified) => Ok(()),
         Ok(v1::HelloRefusal::Snapshot) => Err(HelloRefusal::Snapshot),

@@ -31,8 +31,7 @@ pub(super) struct Link {
     pub(super) peer_seen: Notify,
     /// Cancelled when the other server is removed from the ensemble.
     pub(super) removed: CancellationToken,
-    /// What the other server has announced; `None` while the link is down.
-    pub(super) features: watch::Sender<Option<Features>>,
+    pub(super) is_up: watch::Sender<bool>,
     /// One permit for each query to the other server.
     pub(super) queries: Semaphore,
 }
@@ -43,7 +42,7 @@ impl Default for Link {
             outbound: Outbound::default(),
             peer_seen: Notify::new(),
             removed: CancellationToken::new(),
-            features: watch::Sender::new(None),
+            is_up: watch::Sender::new(false),
             queries: Semaphore::new(limits::QUERIES_MAX),
         }
     }
@@ -101,7 +100,7 @@ pub(super) async fn maintain(shared: &Shared, peer: ServerId, link: &Link) {
                 // Queued notifications were for the previous connection. The peer may have restarted since.
                 link.outbound.clear();
                 let features = Features::from_bits_retain(reply.features);
-                link.features.send_replace(Some(features));
+                link.is_up.send_replace(true);
                 shared.sink.push(Input::Announced { peer, features });
                 shared.sink.push(Input::LinkUp(peer));
                 call.set_message_bytes_max(limits::NOTIFICATION_BYTES_MAX);
@@ -114,7 +113,7 @@ pub(super) async fn maintain(shared: &Shared, peer: ServerId, link: &Link) {
                     end = poll_fn(|cx| active.poll(cx)) => end,
                 };
                 is_down_reported = true;
-                link.features.send_replace(None);
+                link.is_up.send_replace(false);
                 shared.sink.push(Input::LinkDown(peer));
                 match end {
                     Ok(()) => active.call.finish(route.close_limit()).await,

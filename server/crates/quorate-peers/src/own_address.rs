@@ -8,7 +8,7 @@ use quorate_net::address::port_of;
 use quorate_net::connections::listener_set::{ListenError, ListenerSet};
 use quorate_proto::peer::v1::MemberAddress;
 use quorate_replica::AddressCheck;
-use quorate_types::{Members, ServerId};
+use quorate_types::Members;
 
 use super::address_book::member_address;
 use super::shared::Shared;
@@ -46,25 +46,18 @@ impl Peers {
         }
     }
 
-    /// Checks whether a server can use its address in a proposed configuration. Each server checks its own new address,
-    /// and starts to listen at it. Servers of the first release cannot do that, so the leader checks them with
-    /// [`check_unmoved`].
-    pub fn check_address(&self, check: AddressCheck, relocation: Relocation) {
+    /// Checks whether this server can use its address in a proposed configuration, and starts to listen at it.
+    pub fn check_address(&self, AddressCheck { number, address }: AddressCheck, relocation: Relocation) {
         let shared = Arc::clone(&self.shared);
         let listeners = Arc::clone(&self.listeners);
-        let AddressCheck { number, server, address } = check;
         self.spawn(async move {
-            let is_own = server == shared.identity.server;
             let checked = match member_address(&address) {
-                Some(address) if is_own => prepare(&shared, &listeners, &relocation, &address).await,
-                Some(address) => check_unmoved(&shared, server, &address).await,
+                Some(address) => prepare(&shared, &listeners, &relocation, &address).await,
                 // The address has the format of a later release, so it cannot be checked.
                 None => Ok(()),
             };
-            shared.sink.address_checked(number, server, checked.err());
-            if is_own {
-                close_unused_later(&shared, &listeners, Some(&relocation)).await;
-            }
+            shared.sink.address_checked(number, checked.err());
+            close_unused_later(&shared, &listeners, Some(&relocation)).await;
         });
     }
 }
@@ -87,33 +80,6 @@ async fn open(shared: &Shared, listeners: &ListenerSet, address: &str) -> Result
         // The proxy may run on another host, or occupy the port on this host.
         Err(_) if dial::try_reach_this_server(shared, address).await => Ok(false),
         opened => opened,
-    }
-}
-
-/// Rejects a new address of `server`. Servers of the first release cannot change their addresses while they run.
-async fn check_unmoved(shared: &Shared, server: ServerId, address: &MemberAddress) -> Result<(), String> {
-    let Some(known) = shared.address_book.lock().newest(server).cloned() else { return Ok(()) };
-    for (before, after) in [(&known.peer, &address.peer), (&known.zookeeper, &address.zookeeper)] {
-        if !before.is_empty() && !after.is_empty() && !resolve_to_same_address(before, after).await {
-            return Err(format!(
-                "cannot move from {before} to {after} while it runs an older release: update it first"
-            ));
-        }
-    }
-    Ok(())
-}
-
-async fn resolve_to_same_address(one: &str, other: &str) -> bool {
-    if one == other {
-        return true;
-    }
-    let [one, other] = [tokio::net::lookup_host(one).await, tokio::net::lookup_host(other).await];
-    match (one, other) {
-        (Ok(mut one), Ok(other)) => {
-            let other: Vec<_> = other.collect();
-            one.any(|address| other.contains(&address))
-        }
-        _ => false,
     }
 }
 

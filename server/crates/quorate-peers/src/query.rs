@@ -12,7 +12,7 @@ use prost::Message as _;
 use quorate_proto::peer::v1;
 use quorate_proto::peer::v1::query_request::Question;
 use quorate_proto::peer::v1::query_response::Body;
-use quorate_types::{Features, ServerId};
+use quorate_types::ServerId;
 use tokio::time::timeout;
 
 use super::call::{Call, CallError};
@@ -30,8 +30,6 @@ pub type Answerer = Box<dyn Fn(Question) -> BoxFuture<'static, Option<Bytes>> + 
 pub enum Unanswered {
     /// The link to the member is down.
     Unlinked,
-    /// The member does not know the question.
-    OlderRelease,
     Failed(String),
 }
 
@@ -64,13 +62,9 @@ pub(super) async fn ask(
     question: &Question,
     patience: Duration,
 ) -> Result<Bytes, Unanswered> {
-    let mut features = link.features.subscribe();
-    let needed = match question {
-        Question::Figures(_) | Question::Load(_) | Question::FillerBytes(_) => Features::QUERIES,
-        Question::Events(_) => Features::EVENTS,
-    };
-    if !features.borrow().ok_or(Unanswered::Unlinked)?.contains(needed) {
-        return Err(Unanswered::OlderRelease);
+    let mut is_up = link.is_up.subscribe();
+    if !*is_up.borrow() {
+        return Err(Unanswered::Unlinked);
     }
     let limit = shared.route(to).query_limit().min(patience);
     let exchange = async {
@@ -87,7 +81,7 @@ pub(super) async fn ask(
             Ok(answer) => answer.map_err(|error| Unanswered::Failed(error.to_string())),
             Err(_) => Err(Unanswered::Failed(format!("no answer within {:.1} s", limit.as_secs_f64()))),
         },
-        _ = features.wait_for(Option::is_none) => Err(Unanswered::Unlinked),
+        _ = is_up.wait_for(|is_up| !is_up) => Err(Unanswered::Unlinked),
     }
 }
 

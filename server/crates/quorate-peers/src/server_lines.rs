@@ -9,7 +9,6 @@ use std::net::IpAddr;
 
 use quorate_net::address::join;
 use quorate_proto::peer::v1::MemberAddress;
-use quorate_replica::MemberLines;
 use quorate_types::{Member, MemberRole, Members, ServerId};
 
 use super::ZooKeeperId;
@@ -60,8 +59,8 @@ impl ServerLine {
 /// Formats the members for ZooKeeper's clients, one line for each server with a known address.
 ///
 /// Without an election port, the second port is 0, because clients reject a line whose two ports are equal.
-pub fn format_members(members: &Members, address: impl Fn(ServerId, &Member) -> Option<MemberAddress>) -> MemberLines {
-    let mut formatted = MemberLines::default();
+pub fn format_members(members: &Members, address: impl Fn(ServerId, &Member) -> Option<MemberAddress>) -> String {
+    let mut formatted = String::new();
     for (server, member) in &members.servers {
         let role = match member.role {
             MemberRole::Participant => "participant",
@@ -72,10 +71,7 @@ pub fn format_members(members: &Members, address: impl Fn(ServerId, &Member) -> 
         let MemberAddress { peer, zookeeper, zookeeper_tls, zookeeper_election_port, .. } = address;
         let line = format!("{peer}:{zookeeper_election_port}:{role};{zookeeper};{zookeeper_tls}");
         let line = line.trim_end_matches(';');
-        // In the format of Quorate's first release, the ids are Quorate's, not ZooKeeper's.
-        for (text, id) in [(&mut formatted.lines, id.0), (&mut formatted.first_release, server.0.into())] {
-            writeln!(text, "server.{id}={line}").expect("writing to a string does not fail");
-        }
+        writeln!(formatted, "server.{}={line}", id.0).expect("writing to a string does not fail");
     }
     formatted
 }
@@ -234,7 +230,7 @@ mod tests {
         let expected = "server.1=host-1:7182:0:participant\nserver.2=host-2:7182:0:participant\n\
                         server.3=[::1]:7:8:observer;[::1]:2181\n";
         let formatted = format_members(&members, address);
-        assert_eq!([&formatted.lines, &formatted.first_release], [expected; 2]);
+        assert_eq!(formatted, expected);
         let read = parse_addresses(format!("{expected}version=7").as_bytes());
         let known = members.servers.iter().filter_map(|(server, member)| Some((*server, address(*server, member)?)));
         assert_eq!(read, known.collect());
@@ -246,7 +242,7 @@ mod tests {
             let line = format!("a:1:2:participant{clients}");
             let address = parse_server(&line).unwrap().address(ZooKeeperId(1));
             let formatted = format_members(&Members::founding([ServerId(1)]), |_, _| Some(address.clone()));
-            assert_eq!(formatted.lines, format!("server.1={line}\n"));
+            assert_eq!(formatted, format!("server.1={line}\n"));
         }
     }
 
@@ -255,9 +251,9 @@ mod tests {
         for (id, server) in [(0, 254), (254, 254), (284, 29)] {
             let address = parse_server("a:1").unwrap().address(ZooKeeperId(id));
             let formatted = format_members(&Members::founding([ServerId(server)]), |_, _| Some(address.clone()));
-            let [lines, first_release] = [id, server.into()].map(|id| format!("server.{id}=a:1:0:participant\n"));
+            let lines = format!("server.{id}=a:1:0:participant\n");
             assert_eq!(parse_addresses(lines.as_bytes()), BTreeMap::from([(ServerId(server), address)]));
-            assert_eq!(formatted, MemberLines { lines, first_release });
+            assert_eq!(formatted, lines);
         }
     }
 }

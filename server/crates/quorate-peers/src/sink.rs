@@ -24,5 +24,5 @@ pub trait Sink: Send + Sync + 'static {
 
     /// The result of a [`quorate_replica::AddressCheck`]. `refusal` continues the sentence "server N .."; `None` if the
     /// server can use the address.
-    fn address_checked(&self, number: u64, server: ServerId, refusal: Option<String>);
+    fn address_checked(&self, number: u64, refusal: Option<String>);
 }

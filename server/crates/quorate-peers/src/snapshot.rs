@@ -2,8 +2,7 @@
 //! thread of the learner writes it. All queues between them are bounded, so the slowest part limits the rate.
 //!
 //! The learner keeps what an interrupted transfer has brought, and the leader leaves that out if it offers the same file
-//! again. The two agree on this, and on the acknowledgements for the `window`, in the first messages of the call: with
-//! a server of an earlier release at either end, the whole file is sent without acknowledgements.
+//! again. The learner acknowledges what arrives: see `window`.
 
 mod receive;
 mod send;
@@ -84,7 +83,7 @@ enum Part {
 struct Start {
     header: SnapshotHeader,
     file_bytes: u64,
-    checksum: Option<u32>,
+    checksum: u32,
     offset: u64,
 }
 
@@ -102,7 +101,7 @@ fn put_part(part: &Part, out: &mut PiecesMut) {
                 .collect(),
             config: header.config.clone(),
             file_bytes: *file_bytes,
-            checksum: *checksum,
+            checksum: Some(*checksum),
             offset: *offset,
         }),
         Part::Footer(footer) => Body::Footer(v1::SnapshotFooter {
@@ -123,6 +122,7 @@ fn decode_part(cluster_id: ClusterId, bytes: Bytes) -> Result<Part, DecodeError>
             let position = LogPosition { zxid: Zxid(header.zxid), chain: header.chain };
             let epochs = header.epochs.into_iter().map(codec::epoch_end).collect::<Result<_, _>>()?;
             let v1::SnapshotHeader { config, file_bytes, checksum, offset, .. } = header;
+            let checksum = checksum.ok_or(DecodeError::Invalid("header of a snapshot: no checksum"))?;
             let header = SnapshotHeader { cluster_id, position, epochs, config };
             Part::Start(Start { header, file_bytes, checksum, offset })
         }

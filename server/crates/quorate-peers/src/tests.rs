@@ -73,8 +73,8 @@ impl Sink for Recorder {
         self.push(Input::SnapshotReceived { connection, base });
     }
 
-    fn address_checked(&self, number: u64, server: ServerId, refusal: Option<String>) {
-        panic!("unexpected check {number}: {server} {refusal:?}");
+    fn address_checked(&self, number: u64, refusal: Option<String>) {
+        panic!("unexpected check {number}: {refusal:?}");
     }
 }
 
@@ -228,7 +228,7 @@ fn notification(round: u64) -> Notification {
         is_blank: false,
         is_answer: false,
         roll_call: RollCall::default(),
-        may_vote: None,
+        may_vote: true,
         unreachable: Vec::new(),
         provenance: Box::default(),
     }

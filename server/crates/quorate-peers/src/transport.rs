@@ -7,7 +7,6 @@ use std::task::Waker;
 
 use quorate_net::connections::listener_set::{CurrentAddress, ListenerSet};
 use quorate_net::tls::FileStatus;
-use quorate_replica::MemberLines;
 use quorate_storage::{RealDisk, SnapshotDir};
 use quorate_types::{LogPosition, Members, ServerId, Zxid};
 use quorate_zab::{ConnectionId, Member, Notification, PeerOutput};
@@ -109,7 +108,7 @@ impl Peers {
 
     /// Formats the members for ZooKeeper's clients. `published` is the content of `/zookeeper/config`, which may have
     /// addresses that are no longer in this server's settings.
-    pub fn format_members(&self, members: &Members, published: &[u8]) -> MemberLines {
+    pub fn format_members(&self, members: &Members, published: &[u8]) -> String {
         let mut address_book = self.shared.address_book.lock();
         if members.servers.iter().any(|(server, member)| address_book.address(*server, member).is_none()) {
             address_book.add_missing(server_lines::parse_addresses(published));

@@ -94,7 +94,7 @@ impl Config {
             write_budget_bytes: limits::WRITE_BUDGET_BYTES,
             enforce_quotas: true,
             guesses_quota_enforcement: false,
-            write_limits: WriteLimits::FIRST_RELEASE,
+            write_limits: WriteLimits::default(),
             expiry_interval_ms: None,
             memory_limit: 0,
             follows_zookeeper: false,

@@ -51,7 +51,10 @@ impl Context {
             now: Now { monotonic_ms: 0, wall_ms: 0 },
             agreement,
             tree,
-            pending: Pending::new(seed).with_quota_enforcement(config.enforce_quotas),
+            pending: Pending::new(seed)
+                .with_quota_enforcement(config.enforce_quotas)
+                .with_limits(config.write_limits)
+                .with_authors(config.record_authors),
             pipeline: Pipeline::new(seed),
             unanswered: Unanswered::default(),
             read_index: ConfirmedReadIndex::default(),

@@ -78,8 +78,6 @@ pub struct Ephemeral {
 pub enum EndCause {
     ClosedByOwner,
     EndedByOperator(Operator),
-    /// By the owner or by an operator: a learner of an earlier release does not say which.
-    ClosedAtOlderServer,
     /// The client's connection had closed.
     ExpiredDisconnected,
     /// The client's connection was open.

@@ -9,7 +9,7 @@ use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::vec::Vec;
 
-use quorate_types::{Code, Error, Features, Proposal, ServerId, TakeoverStep, Update, WriteOp};
+use quorate_types::{Code, Error, Proposal, ServerId, TakeoverStep, Update, WriteOp};
 use quorate_zab::HandoverCause;
 
 use crate::context::Context;
@@ -149,9 +149,7 @@ impl DiskSpace {
     /// Reports to the leader whether this server's disk is full.
     pub(crate) fn report(&self, cx: &mut Context) {
         cx.agreement.send_to_leader(&ToLeader::DiskFull(self.is_full()));
-        if cx.agreement.zab.features_of(cx.agreement.leader()).contains(Features::LOW_DISKS) {
-            cx.agreement.send_to_leader(&ToLeader::DiskLow(self.is_low()));
-        }
+        cx.agreement.send_to_leader(&ToLeader::DiskLow(self.is_low()));
     }
 
     /// On a leader: begins to transfer leadership to a server with space once the leader's disk has been full for

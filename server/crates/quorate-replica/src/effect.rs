@@ -37,15 +37,11 @@ pub struct Effects {
     pub halted: Option<Halted>,
 }
 
-/// Checks that a server can use a new address, before a configuration contains it.
+/// Lets this server listen at a new address, before a configuration contains it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AddressCheck {
     /// Identifies the result.
     pub number: u64,
-    /// The server that has to listen at the address. If it is the replica's own server, it begins to listen there. The
-    /// replica checks another server only if that is one of the first release, which has to listen there already: it
-    /// cannot change its address while it runs.
-    pub server: ServerId,
     /// Opaque to the replica.
     pub address: Bytes,
 }

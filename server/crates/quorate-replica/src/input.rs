@@ -8,8 +8,6 @@ use quorate_tree::Tree;
 use quorate_types::{LogPosition, OutboxId, Request, ServerId, Tag, TimelineId, WatchId, Zxid};
 use quorate_zab::{ConnectionId, LogRead, Members, SnapshotBase};
 
-use crate::MemberLines;
-
 /// An event for [`crate::Replica::step`].
 #[derive(Debug)]
 pub enum Input {
@@ -28,9 +26,7 @@ pub enum Input {
     /// The result of the [`AddressCheck`](crate::AddressCheck) with this number.
     AddressChecked {
         number: u64,
-        /// The server whose new address was checked.
-        server: ServerId,
-        /// Why the server cannot listen at the address, as the rest of a sentence that begins with the server; `None`
+        /// Why this server cannot listen at the address, as the rest of a sentence that begins with the server; `None`
         /// if it can.
         refusal: Option<String>,
     },
@@ -41,7 +37,7 @@ pub enum Input {
     },
     /// Writes these lines to `/zookeeper/config` if they differ from its content. A standalone server has no lines and
     /// leaves the znode empty.
-    PublishConfig(Option<MemberLines>),
+    PublishConfig(Option<String>),
     /// Proposes a random number as the id of the timeline, if it [has none](crate::Replica::lacks_timeline_id).
     NameTimeline(TimelineId),
     Control(Control),

@@ -27,7 +27,8 @@
 //! | `restores` | the replacement of the state by a backup |
 //! | `takeover` | the phases of taking over a ZooKeeper ensemble, and what clients may do in each |
 //! | `expiry`, `deletion_budget` | deletion of empty containers and expired TTL znodes, and the pace of expiry |
-//! | `tenants` | which servers have to support tenants, and the deletion of a tenant's data |
+//! | `tenants` | the deletion of a tenant's data, and the extension of revocations |
+//! | `previous_release` | writes for a leader that is not upgraded yet |
 //! | `timeline` | rejects zxids from before the restore of a backup, or from another ensemble |
 //! | [`history`], `watch/` | the window of past changes, and the watches |
 //! | [`input`], [`effect`], `messages` | inputs, effects and messages between replicas, as plain data |
@@ -78,7 +79,7 @@ pub mod operators;
 pub mod outbox;
 mod outputs;
 mod pipeline;
-mod protection;
+mod previous_release;
 mod reads;
 pub mod recovery;
 pub mod replica;
@@ -102,7 +103,6 @@ pub use config::Config;
 pub use decision::Decision;
 pub use effect::{AddressCheck, Delivery, DiskOp, Effects, Halted, SessionEnd, SnapshotOp, WatchItem, ZkEvent};
 pub use input::{Checked, ClientInput, Control, Damage, DiskInput, Input, LoadedState, Order, SpaceLevel};
-pub use membership::config_znode::MemberLines;
 pub use memory::{Footprint, SpareMemory};
 pub use messages::reencode_payload;
 pub use outbox::Outbox;

@@ -19,8 +19,8 @@ use alloc::vec::Vec;
 use bytes::{BufMut, Bytes};
 use quorate_types::codec::{DecodeError, Reader};
 use quorate_types::{
-    Code, Error, Features, Frame, LeaderOp, Members, MembersChange, OutboxId, Reply, Request, Response, Route,
-    ServerId, Tag, Zxid,
+    Code, Error, Frame, LeaderOp, Members, MembersChange, OutboxId, Reply, Request, Response, Route, ServerId, Tag,
+    Zxid,
 };
 use quorate_zab::NotReconfigured;
 
@@ -29,9 +29,9 @@ use self::change::{apply_change, apply_request, in_progress};
 use self::member_lists::MemberLists;
 use self::transfers::Transfers;
 use crate::context::Context;
+use crate::limits;
 use crate::messages::ToLeader;
 use crate::unanswered::Requester;
-use crate::{limits, writes};
 
 /// Takes the place of the route in the record of a reconfiguration that no client has requested.
 const NO_ROUTE: &[u8] = &[];
@@ -71,13 +71,7 @@ impl Membership {
 
     pub(crate) fn list(requester: Requester, low_disks: Vec<ServerId>, cx: &mut Context) {
         let mut ensemble = cx.agreement.zab.ensemble();
-        let knows_low_disks = match requester {
-            Requester::Local(..) => true,
-            Requester::Remote { server, .. } => cx.agreement.zab.features_of(server).contains(Features::LOW_DISKS),
-        };
-        if knows_low_disks {
-            ensemble.low_disks = low_disks;
-        }
+        ensemble.low_disks = low_disks;
         // The answer depends on no applied state, so it is valid immediately.
         cx.answer_requester(requester, Zxid::ZERO, Ok(Reply::Ensemble(ensemble.into())));
     }
@@ -144,9 +138,7 @@ impl Membership {
     pub(crate) fn run_leader_tasks(&mut self, cx: &mut Context) {
         if let Some((change, version)) = self.member_lists.due_change(cx) {
             let newest = cx.agreement.zab.history().configs().and_then(|configs| configs.newest());
-            if let Some(Ok(servers)) = newest.map(|newest| apply_change(newest, &change))
-                && writes::check_server_ids(&servers, cx).is_ok()
-            {
+            if let Some(Ok(servers)) = newest.map(|newest| apply_change(newest, &change)) {
                 let _ = cx.agreement.reconfigure(servers, Some(version), NO_ROUTE);
             }
         }
@@ -226,7 +218,6 @@ impl Membership {
         let newest = configs.and_then(|configs| configs.newest()).cloned().unwrap_or_default();
         let is_changing = configs.is_some_and(|configs| configs.pending().is_some());
         let wanted = Members { version: newest.version, servers: apply_request(&newest, change, &cx.config)? };
-        writes::check_server_ids(&wanted.servers, cx)?;
         if !cx.config.has_peer_listener && wanted.servers.len() > newest.servers.len() {
             let detail = "this server runs alone, and others cannot connect to it: restart it with `server_id` and a \
                           `member` for each server, itself included (`myid` and `server.N` in a zoo.cfg)";

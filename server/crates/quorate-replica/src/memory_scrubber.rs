@@ -35,7 +35,7 @@ use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 
 use quorate_tree::SnapshotEncoder;
-use quorate_types::{Features, ServerId, Zxid};
+use quorate_types::{ServerId, Zxid};
 use quorate_zab::{Configs, Digest};
 
 use self::checksum::{Checksum, Checksums, CopyOrigin};
@@ -260,7 +260,7 @@ impl MemoryScrubber {
             }
         } else if self.vote.is_some() {
             self.on_checksum(cx.config.server, zxid, checksum, cx);
-        } else if leader_holds_votes(cx) && !cx.agreement.zab.is_amnesiac_voter() {
+        } else if cx.agreement.is_following() && !cx.agreement.zab.is_amnesiac_voter() {
             // A server that has lost its disk, and so cannot take part in elections, sends no checksum. A server that
             // is outvoted drops its data, and cannot take part either. So the servers that outvote it have to be able
             // to elect a leader by themselves.
@@ -271,7 +271,7 @@ impl MemoryScrubber {
     // ---- Votes -----------------------------------------------------------------------------------------------------
 
     fn request_vote(&mut self, cx: &mut Context) {
-        if leader_holds_votes(cx) {
+        if cx.agreement.is_following() {
             cx.agreement.send_to_leader(&ToLeader::RequestChecksumVote);
         } else {
             self.begin_vote(cx.config.server, cx);
@@ -368,9 +368,4 @@ impl MemoryScrubber {
     fn may_repair(&self, cx: &Context) -> bool {
         cx.now_ms() >= self.next_repair_ms && self.reload.is_allowed(cx.now_ms())
     }
-}
-
-fn leader_holds_votes(cx: &Context) -> bool {
-    let agreement = &cx.agreement;
-    agreement.is_following() && agreement.zab.features_of(agreement.leader()).contains(Features::CHECKSUM_VOTES)
 }

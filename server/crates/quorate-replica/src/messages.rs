@@ -51,18 +51,17 @@ pub(crate) enum ToLeader {
     Claim { outbox: OutboxId, tag: Tag, session: SessionId },
     /// The sessions that outboxes of the learner own, with the grant of each from this leader or an earlier one.
     Owns(Vec<(SessionId, SessionOwner)>),
-    /// The clients of sessions at the learner. Only for leaders with [`quorate_types::Features::SESSION_LISTS`].
+    /// The clients of sessions at the learner.
     Clients(Vec<ClientReport>),
     /// Whether the learner's disk is full.
     DiskFull(bool),
-    /// Whether the learner's disk is full or nearly so. Only for leaders with [`quorate_types::Features::LOW_DISKS`].
+    /// Whether the learner's disk is full or nearly so.
     DiskLow(bool),
-    /// That of the follower's snapshot. Only for leaders with [`quorate_types::Features::SNAPSHOT_PRESSURE`].
+    /// That of the follower's snapshot.
     Pressure(Pressure),
-    /// See [`crate::Input::FasterLinks`]. Only for leaders with [`quorate_types::Features::LINK_COMPARISONS`].
+    /// See [`crate::Input::FasterLinks`].
     FasterLinks(Vec<ServerId>),
-    /// The changed member list of the learner's configuration file. Only for leaders with
-    /// [`quorate_types::Features::MEMBER_LISTS`].
+    /// The changed member list of the learner's configuration file.
     MemberList(Members),
     /// Answers [`ToLearner::CheckAddress`].
     AddressChecked {
@@ -70,7 +69,7 @@ pub(crate) enum ToLeader {
         /// Why the learner cannot listen at its new address; `None` if it can.
         refusal: Option<String>,
     },
-    /// The learner doubts its state or the leader's. Only for leaders with [`quorate_types::Features::CHECKSUM_VOTES`].
+    /// The learner doubts its state or the leader's.
     RequestChecksumVote,
     /// Answers [`ToLearner::ChecksumVote`].
     Checksum { zxid: Zxid, checksum: Checksum },
@@ -83,22 +82,19 @@ pub(crate) enum ToLearner {
     Answer { outbox: OutboxId, tag: Tag, barrier: Zxid, response: Response },
     /// Answers [`ToLeader::Claim`].
     Granted { outbox: OutboxId, tag: Tag, session: SessionId, grant: Grant },
-    /// Asks the learner to listen at its new address, before a configuration contains it. Only for learners with
-    /// [`quorate_types::Features::ADDRESS_CHECKS`].
+    /// Asks the learner to listen at its new address, before a configuration contains it.
     CheckAddress {
         number: u64,
         /// In the format of the configuration.
         address: Bytes,
     },
-    /// These sessions of a [`ToLeader::Touched`] came too late: txns up to `through` end them. Only for learners with
-    /// [`quorate_types::Features::EXPIRY_NOTICES`].
+    /// These sessions of a [`ToLeader::Touched`] came too late: txns up to `through` end them.
     Expiring { sessions: Vec<SessionId>, through: Zxid },
-    /// Asks for the checksum of the state at this zxid. Only for learners with
-    /// [`quorate_types::Features::CHECKSUM_VOTES`].
+    /// Asks for the checksum of the state at this zxid.
     ChecksumVote(Zxid),
     /// The checksums that the last vote has collected.
     Checksums(Checksums),
-    /// The highest one of all voters. Only for learners with [`quorate_types::Features::SNAPSHOT_PRESSURE`].
+    /// The highest one of all voters.
     Pressure(Pressure),
     /// Another outbox now owns the session.
     Moved {

@@ -8,8 +8,8 @@ use quorate_tree::Tree;
 use quorate_types::codec::request::Forwarded;
 use quorate_types::takeover::{FollowedChange, Phase};
 use quorate_types::{
-    Code, Error, Features, Frame, FrameKind, LeaderOp, LogPosition, OutboxId, ServerId, SessionId, Tag, TakeoverStep,
-    Txn, TxnBody, Zxid,
+    Code, Error, Frame, FrameKind, LeaderOp, LogPosition, OutboxId, ServerId, SessionId, Tag, TakeoverStep, Txn,
+    TxnBody, Zxid,
 };
 use quorate_zab::{ConnectionId, Output, PeerOutput};
 
@@ -24,10 +24,10 @@ use crate::membership::Membership;
 use crate::messages::{ToLeader, ToLearner};
 use crate::replica::Replica;
 use crate::sessions::SessionUse;
+use crate::takeover;
 use crate::unanswered::{Awaits, Requester, Waiting};
 use crate::work_budget::updates_of;
 use crate::writes::decode;
-use crate::{takeover, writes};
 
 impl Replica {
     pub(crate) fn handle_output(&mut self, output: Output) {
@@ -263,9 +263,6 @@ impl Replica {
 
     /// Handles the beginning of this server's leadership, or of a new epoch in which it continues to lead.
     fn begin_to_lead(&mut self) {
-        self.allow_decreasing_times_if_supported();
-        writes::update_limits(&mut self.cx);
-        writes::record_authors_if_supported(&mut self.cx, self.watches.history());
         self.membership.on_leader_found(&mut self.cx);
         self.sessions.begin_to_lead(&mut self.cx);
         self.on_leader_found();
@@ -333,13 +330,6 @@ impl Replica {
         }
     }
 
-    /// Lets a txn have an earlier time than the txn before, for example after the wall clock was corrected, once all
-    /// members support such times.
-    pub(crate) fn allow_decreasing_times_if_supported(&mut self) {
-        let is_supported = self.cx.agreement.zab.common_features().contains(Features::TIMES_STEP_BACK);
-        self.cx.pending.keep_times_ascending(!is_supported);
-    }
-
     // ---- Read indexes ----------------------------------------------------------------------------------------------
 
     /// Handles a confirmed read index: requests that arrived until the end of `turn` have to read a state at `zxid` or
@@ -371,7 +361,7 @@ impl Replica {
                 {
                     return;
                 }
-                if barrier != Zxid::ZERO && self.has_ordered_answers() {
+                if barrier != Zxid::ZERO {
                     self.cx.pipeline.on_decided(outbox, tag, barrier);
                 }
                 let requester = Requester::Local(outbox, tag);
@@ -389,8 +379,7 @@ impl Replica {
             ToLearner::Checksums(checksums) => self.scrubber.judge(&checksums, &mut self.cx),
             ToLearner::Pressure(pressure) => self.pressure.on_reported(pressure, &self.cx),
             ToLearner::CheckAddress { number, address } => {
-                let server = self.cx.config.server;
-                self.cx.effects.addresses.push(AddressCheck { number, server, address });
+                self.cx.effects.addresses.push(AddressCheck { number, address })
             }
         }
     }
@@ -405,7 +394,7 @@ impl Replica {
                 let request = LearnerRequest { connection, server, outbox, tag, owns_session, request, bytes };
                 self.on_learner_request(request);
             }
-            ToLeader::Touched(sessions) => self.sessions.on_touched(connection, server, sessions, &mut self.cx),
+            ToLeader::Touched(sessions) => self.sessions.on_touched(connection, sessions, &mut self.cx),
             ToLeader::Clients(reports) => self.sessions.on_clients_reported(connection, reports, &self.cx),
             ToLeader::Claim { outbox, tag, session } => {
                 let requester = Requester::Remote { connection, server, outbox, tag };

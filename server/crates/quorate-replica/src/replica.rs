@@ -24,6 +24,7 @@ use crate::input::{ClientInput, Control, DiskInput, Input, LoadedState, SpaceLev
 use crate::installation::Installation;
 use crate::keep_alives::KeepAlives;
 use crate::learner_requests::LearnerRequests;
+use crate::limits;
 use crate::membership::Membership;
 use crate::membership::config_znode::ConfigZnode;
 use crate::memory::MemoryUsage;
@@ -41,7 +42,6 @@ use crate::tenants::{RevocationKeeper, TenantCleanup};
 use crate::timeline::TimelineNaming;
 use crate::watch::Watches;
 use crate::work_budget::WorkBudget;
-use crate::{limits, writes};
 
 /// The deterministic part of one server.
 ///
@@ -149,7 +149,8 @@ impl Replica {
             }
             Input::Peer(input) => self.run(now, |replica| replica.cx.agreement.step(now.monotonic_ms, input)),
             Input::FasterLinks(servers) => self.run(now, |replica| replica.cx.agreement.report_faster_links(servers)),
-            Input::AddressChecked { number, server, refusal } => self.run(now, |replica| {
+            Input::AddressChecked { number, refusal } => self.run(now, |replica| {
+                let server = replica.cx.config.server;
                 replica.membership.on_address_checked(number, server, refusal, &mut replica.cx);
             }),
             Input::SnapshotReceived { connection, base } => self.run(now, |replica| {
@@ -161,7 +162,7 @@ impl Replica {
                 }
             }),
             Input::PublishConfig(lines) => self.run(now, |replica| {
-                replica.config_znode.publish(lines.as_ref(), replica.disk_space.is_full(), &mut replica.cx);
+                replica.config_znode.publish(lines.as_deref(), replica.disk_space.is_full(), &mut replica.cx);
             }),
             Input::NameTimeline(id) => {
                 if self.lacks_timeline_id() {
@@ -334,9 +335,6 @@ impl Replica {
 
     /// Executes the periodic tasks of a leader. Client requests of the last `backlog_ms` may still wait in the driver.
     fn run_leader_tasks(&mut self, backlog_ms: u64) {
-        self.allow_decreasing_times_if_supported();
-        writes::update_limits(&mut self.cx);
-        writes::record_authors_if_supported(&mut self.cx, self.watches.history());
         self.takeover.advance(&mut self.cx);
         if takeover::decides(&self.cx) {
             self.sessions.find_expired(backlog_ms, &self.cx);

@@ -10,12 +10,11 @@ use alloc::vec::Vec;
 
 use quorate_tree::{Prepared, check_scope};
 use quorate_types::{
-    Caller, Code, Error, Features, LeaderOp, LocalOp, Op, OutboxId, Proposal, Reconfigure, Request, SessionId, Tag,
+    Caller, Code, Error, LeaderOp, LocalOp, Op, OutboxId, Proposal, Reconfigure, Request, SessionId, Tag,
     TakeoverRequest, TxnBody, Update, Zxid,
 };
 
 use crate::agreement::Serving;
-use crate::context::Context;
 use crate::decision::{Decision, EndCause, Operator, OperatorRequest};
 use crate::errors::{deadline_exceeded, deadline_passed_before_start, other_timeline, session_expired, snapshot_full};
 use crate::messages::encode_request;
@@ -25,7 +24,7 @@ use crate::sessions::{SessionUse, secret_for_operator};
 use crate::takeover::{self, TakeoverControl};
 use crate::unanswered::{Arrival, Awaits, HeldWrite, LocalRequest, Requester, Waiting};
 use crate::work_budget::updates_of;
-use crate::{operators, protection, tenants, timeline, writes};
+use crate::{operators, previous_release, timeline, writes};
 
 impl Replica {
     /// Begins a request that keeps the order of its outbox: see [`Replica::handle_request`].
@@ -86,9 +85,6 @@ impl Replica {
                 lane.pending_reads.is_blocked = true;
                 lane.add_request(tag);
                 let cx = &mut self.cx;
-                if let Err(error) = writes::check_caller(&request.caller, cx) {
-                    return cx.answer(outbox, tag, Err(error));
-                }
                 match op {
                     LeaderOp::Members => {
                         self.membership.request_list(outbox, tag, request, self.disk_space.low_disks(cx), cx)
@@ -162,7 +158,7 @@ impl Replica {
 
     /// Forwards a local client's write to the leader. If this server follows no leader, decides the write, or holds it
     /// until that is possible. The pipeline already waits for the reply.
-    fn handle_write(&mut self, outbox: OutboxId, tag: Tag, mut request: Request<Proposal>) {
+    fn handle_write(&mut self, outbox: OutboxId, tag: Tag, request: Request<Proposal>) {
         let requester = Requester::Local(outbox, tag);
         if !timeline::is_write_current(&request, &self.cx.tree) {
             return self.cx.answer(outbox, tag, Err(other_timeline()));
@@ -173,25 +169,20 @@ impl Replica {
         if request.deadline_ms <= self.cx.now_ms() {
             return self.cx.answer(outbox, tag, Err(deadline_passed_before_start()));
         }
-        let supported = tenants::check_leader(&request, &self.cx);
-        if let Err(error) = supported.and_then(|()| writes::check_leader(&request, &self.cx)) {
+        let of_leader = self.cx.agreement.zab.features_of(self.cx.agreement.leader());
+        let checked = writes::check_operations(&request).and(previous_release::check(&request, of_leader));
+        if let Err(error) = checked {
             return self.cx.answer(outbox, tag, Err(error));
         }
-        let zab = &self.cx.agreement.zab;
-        let features = zab.features_of(self.cx.agreement.leader());
-        if !features.contains(Features::DOUBTS) {
-            request.in_doubt_since_ms = None;
-        }
-        request.is_by_operator &= features.contains(Features::EVENTS);
         // A write that cannot be forwarded keeps its entries, because the next leader may know them.
-        let adapted = protection::for_older_leader(&request, &self.cx);
+        let adapted = previous_release::adapt(&request, of_leader);
         let remaining_ms = match request.deadline_ms {
             u64::MAX => u64::MAX,
             deadline_ms => deadline_ms - self.cx.now_ms(),
         };
         let owns_session = request.session.is_some_and(|(session, _)| self.sessions.is_owner(session, outbox));
         let message = encode_request(outbox, tag, remaining_ms, owns_session, adapted.as_ref().unwrap_or(&request));
-        if let Err(error) = writes::check_message(&message, &self.cx) {
+        if let Err(error) = writes::check_message(&message) {
             return self.cx.answer(outbox, tag, Err(error));
         }
         let bytes = message.len();
@@ -259,10 +250,6 @@ impl Replica {
             if self.pressure.refuses(update, &self.cx) {
                 return Err(snapshot_full());
             }
-            timeline::check_backup(update, &self.cx.tree)?;
-            tenants::check_members(update, &self.cx)?;
-            protection::check_members(update, &self.cx)?;
-            writes::check_members(update, &self.cx)?;
         }
         self.cx.agreement.check_min_zxid(request.min_zxid)
     }
@@ -307,7 +294,7 @@ impl Replica {
                     _ => {}
                 }
                 if let TxnBody::CloseSession { id, .. } = txn.body {
-                    self.sessions.on_end_proposed(id, zxid, end_cause(update, request, requester, &self.cx));
+                    self.sessions.on_end_proposed(id, zxid, end_cause(update, request));
                 }
                 self.cx.agreement.propose(zxid, &txn);
             }
@@ -429,16 +416,11 @@ impl Replica {
 }
 
 /// Why a request ends a session.
-fn end_cause(update: &Update, request: &Request<Proposal>, requester: Requester, cx: &Context) -> EndCause {
-    let marks_operators = match requester {
-        Requester::Local(..) => true,
-        Requester::Remote { server, .. } => cx.agreement.zab.features_of(server).contains(Features::EVENTS),
-    };
+fn end_cause(update: &Update, request: &Request<Proposal>) -> EndCause {
     match update {
         Update::Restore(_) => EndCause::BackupRestored,
         _ if request.is_by_operator => EndCause::EndedByOperator(Operator::of(&request.caller)),
-        _ if marks_operators => EndCause::ClosedByOwner,
-        _ => EndCause::ClosedAtOlderServer,
+        _ => EndCause::ClosedByOwner,
     }
 }
 

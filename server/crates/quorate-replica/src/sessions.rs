@@ -12,12 +12,12 @@ use alloc::vec::Vec;
 
 use quorate_tree::{GradualMap, Prepared, Session, Tree};
 use quorate_types::{
-    Caller, Code, Error, Features, LeaderOp, OutboxId, Reply, Request, Scopes, ServerId, SessionId, SessionQuery,
-    SessionSecret, Tag, Txn, Update, Zxid,
+    Caller, Code, Error, LeaderOp, OutboxId, Reply, Request, Scopes, SessionId, SessionQuery, SessionSecret, Tag, Txn,
+    Update, Zxid,
 };
 use quorate_zab::ConnectionId;
 
-use self::directory::{ClientReport, Directory, follows_leader_with_lists};
+use self::directory::{ClientReport, Directory};
 use self::ends::Ends;
 use self::ownership::OwnerLocation;
 use self::table::{CloseReason, SessionTable};
@@ -318,15 +318,9 @@ impl Sessions {
 
     /// On a leader: handles the report of a learner, and tells the learner for which sessions it came too late. That
     /// notice precedes the read index by which the learner confirms keep-alives.
-    pub(crate) fn on_touched(
-        &mut self,
-        connection: ConnectionId,
-        server: ServerId,
-        mut sessions: Vec<SessionId>,
-        cx: &mut Context,
-    ) {
+    pub(crate) fn on_touched(&mut self, connection: ConnectionId, mut sessions: Vec<SessionId>, cx: &mut Context) {
         sessions.retain(|session| self.table.touch(*session).is_none() && self.table.is_expiring(*session));
-        if !sessions.is_empty() && cx.agreement.zab.features_of(server).contains(Features::EXPIRY_NOTICES) {
+        if !sessions.is_empty() {
             let through = cx.agreement.zab.history().last();
             cx.agreement.send_to_learner(connection, &ToLearner::Expiring { sessions, through });
         }
@@ -346,7 +340,7 @@ impl Sessions {
     pub(crate) fn request_list(&self, outbox: OutboxId, tag: Tag, request: Request<SessionQuery>, cx: &mut Context) {
         let (query, request) = request.split();
         let request = request.with(LeaderOp::Sessions(query));
-        if follows_leader_with_lists(cx) && cx.ask_leader(outbox, tag, &request) {
+        if cx.agreement.is_following() && cx.ask_leader(outbox, tag, &request) {
             cx.forwarded.insert((outbox, tag), 0);
         } else {
             self.list(Requester::Local(outbox, tag), query, &request.caller, cx);

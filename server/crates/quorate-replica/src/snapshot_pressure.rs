@@ -10,9 +10,9 @@
 //!
 //! **The rule.** Under any pressure, the snapshot is written without pauses. The [`Pressure`] says which writes wait.
 //!
-//! Waiting is no guarantee, because a write waits only as long as its client would, and servers of older releases let
-//! no write wait. So once the share of a voter is used up, the leader refuses these writes. A learner for which the
-//! leader does not do that withholds its acknowledgements, as if its disk were slow.
+//! Waiting is no guarantee, because a write waits only as long as its client would. So once the share of a voter is
+//! used up, the leader refuses these writes. A learner for which the leader does not do that withholds its
+//! acknowledgements, as if its disk were slow.
 //!
 //! **An example.** The share is 40 MiB, and clients overwrite values of 1 MiB. Once ten different znodes are
 //! overwritten, their old versions exceed a quarter of the share, and further such writes wait for up to 2 s. Creates,
@@ -26,7 +26,7 @@
 use alloc::collections::BTreeMap;
 
 use quorate_tree::Tree;
-use quorate_types::{Features, Op, OutboxId, Request, Role, ServerId, Tag, Update, WriteOp};
+use quorate_types::{Op, OutboxId, Request, Role, Tag, Update, WriteOp};
 
 use crate::context::Context;
 use crate::limits::{SMALL_VALUE_BYTES_MAX, TICK_MS, WAITING_BYTES_MAX};
@@ -250,7 +250,7 @@ impl SnapshotPressure {
     /// write needs its acknowledgement, so it can simply fall behind.
     fn report_for_leader(&self, cx: &Context) -> Option<Pressure> {
         let own = self.own?;
-        let can_report = cx.agreement.zab.role() == Role::Following && supports_pressure(cx.agreement.leader(), cx);
+        let can_report = cx.agreement.zab.role() == Role::Following;
         (can_report && cx.now_ms() < own.since_ms + REPORTING_MS_MAX).then_some(own.level)
     }
 
@@ -262,9 +262,7 @@ impl SnapshotPressure {
         self.announced = Some(current);
         if cx.agreement.is_established_leader() {
             for server in cx.agreement.zab.members().into_keys() {
-                if supports_pressure(server, cx)
-                    && let Some(connection) = cx.agreement.zab.connection_with(server)
-                {
+                if let Some(connection) = cx.agreement.zab.connection_with(server) {
                     cx.agreement.send_to_learner(connection, &ToLearner::Pressure(current));
                 }
             }
@@ -272,10 +270,6 @@ impl SnapshotPressure {
             cx.agreement.send_to_leader(&ToLeader::Pressure(own));
         }
     }
-}
-
-fn supports_pressure(server: ServerId, cx: &Context) -> bool {
-    cx.agreement.zab.features_of(server).contains(Features::SNAPSHOT_PRESSURE)
 }
 
 /// The time at which a throttled write goes on despite the pressure. The wait leaves the write half of the time to its

@@ -76,16 +76,14 @@ impl Replica {
         self.cx.pipeline.session(outbox)
     }
 
-    /// Whether the leader rejects writes that exceed hard limits of quotas. `None` without a leader, and if the leader
-    /// is a server of the first release.
+    /// Whether the leader rejects writes that exceed hard limits of quotas. `None` without a leader.
     fn enforces_quotas(&self) -> Option<bool> {
         match self.cx.agreement.serving() {
             Serving::No => None,
             Serving::Leading(_) => Some(self.cx.config.enforce_quotas),
-            Serving::Following(leader) => match self.cx.agreement.zab.features_of(leader) {
-                Features::NONE => None,
-                announced => Some(announced.contains(Features::QUOTA_ENFORCEMENT)),
-            },
+            Serving::Following(leader) => {
+                Some(self.cx.agreement.zab.features_of(leader).contains(Features::QUOTA_ENFORCEMENT))
+            }
         }
     }
 }

@@ -22,8 +22,8 @@ use alloc::sync::Arc;
 use quorate_tree::Tree;
 use quorate_types::takeover::{Comparison, Phase, SourceState, Switch};
 use quorate_types::{
-    Caller, Code, Epoch, Error, Features, LeaderOp, LocalOp, OutboxId, Reply, Request, Restore, SessionId, Tag,
-    Takeover, TakeoverRequest, TakeoverStatus, TakeoverStep, TenantChange, TenantState, Update,
+    Caller, Code, Epoch, Error, LeaderOp, LocalOp, OutboxId, Reply, Request, Restore, SessionId, Tag, Takeover,
+    TakeoverRequest, TakeoverStatus, TakeoverStep, TenantChange, TenantState, Update,
 };
 
 use self::readiness::{Readiness, list};
@@ -78,15 +78,11 @@ impl TakeoverControl {
         request: Request<Box<TakeoverRequest>>,
         cx: &mut Context,
     ) -> Option<(TakeoverRequest, Arc<Caller>)> {
-        let (mut op, request) = request.split();
-        let Serving::Following(leader) = cx.agreement.serving() else { return Some((*op, request.caller)) };
-        let features = cx.agreement.zab.features_of(leader);
-        if !features.contains(Features::TAKEOVER_CHECKS) {
-            op.remove_checks();
+        let (op, request) = request.split();
+        if !cx.agreement.is_following() {
+            return Some((*op, request.caller));
         }
-        if !features.contains(Features::TAKEOVER) {
-            cx.answer(outbox, tag, Err(unsupported()));
-        } else if cx.ask_leader(outbox, tag, &request.with(LeaderOp::Takeover(op))) {
+        if cx.ask_leader(outbox, tag, &request.with(LeaderOp::Takeover(op))) {
             cx.forwarded.insert((outbox, tag), 0);
         } else {
             cx.answer(outbox, tag, Err(cx.no_leader()));
@@ -208,7 +204,7 @@ impl TakeoverControl {
             return;
         }
         let Some(takeover) = cx.tree.takeover().cloned() else {
-            if cx.config.follows_zookeeper && cx.agreement.zab.common_features().contains(Features::TAKEOVER) {
+            if cx.config.follows_zookeeper {
                 propose(TakeoverStep::Begin(Phase::Following), cx);
             }
             return;
@@ -347,9 +343,6 @@ pub(crate) fn check_write(op: &Update, caller: &Caller, cx: &Context) -> Result<
         Update::Restore(Restore::Begin { .. }) if phase(cx).is_some() && *caller == Caller::server() => {
             Err(Error::new(Code::Unavailable, "this ensemble no longer follows ZooKeeper"))
         }
-        Update::Restore(Restore::Finish { .. }) if cx.tree.restores_takeover() => {
-            cx.agreement.zab.common_features().contains(Features::TAKEOVER).then_some(()).ok_or_else(unsupported)
-        }
         _ => Ok(()),
     }
 }
@@ -413,9 +406,4 @@ fn wrong_phase(phase: Phase) -> Error {
         Phase::Ended => "the takeover has ended, and there is no way back",
     };
     Error::new(Code::ServersNotReady, detail)
-}
-
-fn unsupported() -> Error {
-    let detail = "not all servers support takeovers: update them first, and start those that are stopped";
-    Error::new(Code::Unimplemented, detail)
 }

@@ -1,12 +1,12 @@
 //! `TimelineNaming`: gives the timeline an id, and rejects requests with zxids from another timeline.
 //!
 //! A [timeline](quorate_types::Timeline) is a history of the ensemble in which zxids are comparable. A new one begins
-//! when a backup is restored. The leader proposes the id as soon as all members support timelines.
+//! when a backup is restored. The leader proposes its id.
 
 use quorate_tree::Tree;
 use quorate_types::{
-    Code, Error, Features, LocalOp, PointInTime, Precondition, Proposal, Request, Restore, StreamTree, StreamWatch,
-    TimelineId, Update, WatchOp, WriteOp, Zxid,
+    LocalOp, PointInTime, Precondition, Proposal, Request, StreamTree, StreamWatch, TimelineId, Update, WatchOp,
+    WriteOp, Zxid,
 };
 
 use crate::context::Context;
@@ -24,7 +24,6 @@ impl TimelineNaming {
             && cx.agreement.is_established_leader()
             && cx.tree.applied() >= self.proposed
             && !is_disk_full
-            && cx.agreement.zab.common_features().contains(Features::TIMELINES)
     }
 
     pub(crate) fn propose(&mut self, id: TimelineId, cx: &mut Context) {
@@ -67,16 +66,4 @@ fn expected_mzxid(write: &WriteOp) -> Zxid {
         | WriteOp::Check { precondition: Precondition::Mzxid(mzxid), .. } => *mzxid,
         _ => Zxid::ZERO,
     }
-}
-
-/// On a leader: rejects the last step of a restore if the backup contains the id of its timeline. Servers of the first
-/// release cannot read that id. So the server that receives the backup from the client removes the id, unless that
-/// server is itself of the first release.
-pub(crate) fn check_backup(op: &Update, tree: &Tree) -> Result<(), Error> {
-    let is_last = matches!(op, Update::Restore(Restore::Finish { .. }));
-    if !is_last || !tree.restores_timeline() {
-        return Ok(());
-    }
-    let detail = "the server that received the backup is of an older release: send the backup to a newer server";
-    Err(Error::new(Code::BadArguments, detail))
 }

@@ -139,7 +139,6 @@ pub(crate) enum PeerItem {
     /// Result of a [`quorate_replica::AddressCheck`].
     AddressChecked {
         number: u64,
-        server: ServerId,
         refusal: Option<String>,
     },
     /// A snapshot was received on this connection.
@@ -328,8 +327,8 @@ impl Sink for Inbox {
         self.shared.with_arrivals(|arrivals| arrivals.peers.push(PeerItem::FasterLinks(servers)));
     }
 
-    fn address_checked(&self, number: u64, server: ServerId, refusal: Option<String>) {
-        self.shared.with_arrivals(|arrivals| arrivals.peers.push(PeerItem::AddressChecked { number, server, refusal }));
+    fn address_checked(&self, number: u64, refusal: Option<String>) {
+        self.shared.with_arrivals(|arrivals| arrivals.peers.push(PeerItem::AddressChecked { number, refusal }));
     }
 }
 

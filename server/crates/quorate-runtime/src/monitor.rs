@@ -223,7 +223,6 @@ fn absence(handles: &Handles, server_id: u32, why: Unanswered) -> v1::Absence {
         }
         (Unanswered::Unlinked, Some(failure)) => (AbsenceReason::Down, failure.reason),
         (Unanswered::Unlinked, None) => (AbsenceReason::CutOff, "there is no connection to it".to_owned()),
-        (Unanswered::OlderRelease, _) => (AbsenceReason::OlderRelease, "it runs an older release".to_owned()),
         (Unanswered::Failed(text), _) => (AbsenceReason::NoAnswer, text),
     };
     v1::Absence { server_id, reason: reason.into(), text }

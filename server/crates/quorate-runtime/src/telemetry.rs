@@ -12,11 +12,11 @@ pub mod summary;
 
 pub use self::commit::commit;
 pub use self::commit::set_commit;
-use self::process::TextFormat;
+use quorate_net::text_format::TextFormat;
 
 /// Returns the standard metrics of the process, without the end mark of the OpenMetrics text format.
 #[must_use]
-pub fn process_metrics() -> String {
-    process::usage().map(|usage| usage.standard_metrics(TextFormat::OpenMetrics)).unwrap_or_default()
+pub fn process_metrics(format: TextFormat) -> String {
+    process::usage().map(|usage| usage.standard_metrics(format)).unwrap_or_default()
 }
 pub mod trouble_log;

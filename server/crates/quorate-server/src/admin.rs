@@ -13,6 +13,7 @@ use http::StatusCode;
 use http::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderMap, RETRY_AFTER, WWW_AUTHENTICATE};
 use quorate_auth::{HeaderError, TokenError, VerificationBudget, basic_credentials, bearer_token};
 use quorate_net::connections::connection::Connection;
+use quorate_net::text_format::TextFormat;
 use quorate_runtime::admission;
 use quorate_runtime::inbox::Inbox;
 use quorate_runtime::telemetry::metrics::callers::Proof;
@@ -172,8 +173,8 @@ impl IntoResponse for Refusal {
     }
 }
 
-/// Returns all metrics in the OpenMetrics text format.
-pub async fn metrics(inbox: Inbox, metrics: Arc<Metrics>) -> Result<String, std::fmt::Error> {
+/// Returns all metrics.
+pub async fn metrics(inbox: Inbox, metrics: Arc<Metrics>, format: TextFormat) -> Result<String, std::fmt::Error> {
     let deadline_ms = inbox.deadline_ms(STATUS_TIMEOUT);
     let request = Request { deadline_ms, ..Request::new(LocalOp::Status, Arc::new(Caller::anonymous())) };
     // An overloaded replica may not reply in time. The counters are useful without its status.
@@ -181,12 +182,14 @@ pub async fn metrics(inbox: Inbox, metrics: Arc<Metrics>) -> Result<String, std:
         Ok(Reply::Status(status)) => Some(status),
         Ok(_) | Err(_) => None,
     };
-    let mut text = String::with_capacity(16 * 1024);
-    metrics.encode(status.as_deref(), inbox.queues(), &mut text)?;
-    Ok(text)
+    metrics.encode(status.as_deref(), inbox.queues(), format)
 }
 
 /// As [`metrics`], but without the metrics of tenants: for an address at which callers need no credentials.
-pub async fn metrics_without_tenants(inbox: Inbox, all: Arc<Metrics>) -> Result<String, std::fmt::Error> {
-    metrics(inbox, all).await.map(|metrics| tenants::without_tenants(&metrics))
+pub async fn metrics_without_tenants(
+    inbox: Inbox,
+    all: Arc<Metrics>,
+    format: TextFormat,
+) -> Result<String, std::fmt::Error> {
+    metrics(inbox, all, format).await.map(|metrics| tenants::without_tenants(&metrics))
 }

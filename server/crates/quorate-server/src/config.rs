@@ -235,7 +235,7 @@ impl Settings {
         let retention_text = self.log_retention.as_deref().unwrap_or("off");
         let log_retention = match retention_text {
             "off" | "0" => Some(Duration::ZERO),
-            text => quorate_text::duration::parse(text, &["s", "m", "h", "d"]),
+            text => quorate_text::duration::parse(text),
         };
         check("log_retention", retention_text, log_retention.is_some(), "write a time such as 12h or 3d, or off")?;
         let read_timeout_ms = self.read_timeout_ms.unwrap_or(30_000);

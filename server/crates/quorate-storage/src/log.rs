@@ -336,15 +336,6 @@ impl<D: Disk> Log<D> {
         self.start_segment_after(self.last, self.next_sequence + 1, &[])
     }
 
-    /// Durably withdraws the digest in the last hints. Releases up to 0.1.4 do not start if it is wrong.
-    ///
-    /// # Errors
-    /// See [`Log::append`].
-    pub fn withdraw_digest(&mut self) -> Result<(), LogError> {
-        let hints = LogHints { commit: self.hints.commit, ..LogHints::default() };
-        self.append_batch(&[], batch::batch_header(self.last, &[], &hints))
-    }
-
     /// Marks the end of the log at a clean shutdown, so that the next start has nothing to repair.
     ///
     /// # Errors

@@ -150,8 +150,7 @@ impl RealDisk {
     }
 }
 
-/// The locks of a data directory: one on a file, and one on the directory itself, in case the file is deleted. Servers of
-/// the first releases respect only the first one.
+/// The locks of a data directory: one on a file, and one on the directory itself, in case the file is deleted.
 pub struct RealLock {
     _file: OwnedFd,
     _dir: OwnedFd,

@@ -85,8 +85,6 @@ pub struct Pending {
     in_flight: VecDeque<InFlight>,
     /// Timestamp of the last prepared txn.
     last_time_ms: i64,
-    /// See [`Pending::keep_times_ascending`].
-    keeps_times_ascending: bool,
     records_authors: bool,
     /// The pending step of a restore, see [`Pending::must_wait`].
     restore_step: Option<PendingStep>,
@@ -130,14 +128,13 @@ impl Pending {
             request_ids: PendingRequestIds::new(hash_seed),
             in_flight: VecDeque::new(),
             last_time_ms: i64::MIN,
-            keeps_times_ascending: false,
             records_authors: false,
             restore_step: None,
             limits_change: None,
             phase_change: None,
             tenant_cleanup: None,
             last_cleaned: None,
-            policy: Policy { enforces_quotas: true, limits: WriteLimits::FIRST_RELEASE },
+            policy: Policy { enforces_quotas: true, limits: WriteLimits::default() },
         }
     }
 
@@ -147,20 +144,16 @@ impl Pending {
         Pending { policy: Policy { enforces_quotas, ..self.policy }, ..self }
     }
 
-    /// Sets the limits of later requests. The default limits are those of the first release.
-    pub fn set_limits(&mut self, limits: WriteLimits) {
-        self.policy.limits = limits;
+    /// Replaces the default limits of requests.
+    #[must_use]
+    pub fn with_limits(self, limits: WriteLimits) -> Pending {
+        Pending { policy: Policy { limits, ..self.policy }, ..self }
     }
 
-    /// Sets whether timestamps never decrease. Servers of the first release cannot apply txns with an earlier timestamp
-    /// than the txn before.
-    pub fn keep_times_ascending(&mut self, keeps_times_ascending: bool) {
-        self.keeps_times_ascending = keeps_times_ascending;
-    }
-
-    /// Sets whether later txns name their authors. By default they do not, because earlier releases cannot read that.
-    pub fn record_authors(&mut self, records_authors: bool) {
-        self.records_authors = records_authors;
+    /// Sets whether txns name their authors. By default they do not.
+    #[must_use]
+    pub fn with_authors(self, records_authors: bool) -> Pending {
+        Pending { records_authors, ..self }
     }
 
     /// Whether all requests must wait for pending txns: while the last step of a restore or a new phase of a takeover
@@ -388,7 +381,7 @@ impl Pending {
     /// behind that timestamp, see [`CLOCK_SKEW_MAX_MS`].
     fn time_ms(&self, tree: &Tree, wall_ms: i64) -> i64 {
         let last_ms = if self.in_flight.is_empty() { tree.last_time_ms() } else { self.last_time_ms };
-        let ignores_last = last_ms.saturating_sub(wall_ms) > CLOCK_SKEW_MAX_MS && !self.keeps_times_ascending;
+        let ignores_last = last_ms.saturating_sub(wall_ms) > CLOCK_SKEW_MAX_MS;
         if ignores_last { wall_ms } else { wall_ms.max(last_ms) }
     }
 

@@ -46,30 +46,6 @@ impl Tree {
         self.restoring.as_ref().map(|restoring| restoring.id)
     }
 
-    /// Whether the backup of the active restore contains a timeline.
-    #[must_use]
-    pub fn restores_timeline(&self) -> bool {
-        self.restoring.as_ref().is_some_and(|restoring| restoring.decoder.has_timeline())
-    }
-
-    /// Whether the backup of the active restore contains the state of a takeover.
-    #[must_use]
-    pub fn restores_takeover(&self) -> bool {
-        self.restoring.as_ref().is_some_and(|restoring| restoring.decoder.tree().takeover.is_some())
-    }
-
-    /// Whether the backup of the active restore contains tenants.
-    #[must_use]
-    pub fn restores_tenants(&self) -> bool {
-        self.restoring.as_ref().is_some_and(|restoring| restoring.decoder.contains(reserved::TENANT_REGISTRY))
-    }
-
-    /// Whether the backup of the active restore exceeds the limits of the first release.
-    #[must_use]
-    pub fn restores_higher_limits(&self) -> bool {
-        self.restoring.as_ref().is_some_and(|restoring| restoring.decoder.exceeds_first_release())
-    }
-
     /// Whether there are znodes besides `/` and `/zookeeper`, with all that is below the latter.
     #[must_use]
     pub fn has_user_znodes(&self) -> bool {

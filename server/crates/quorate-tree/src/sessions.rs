@@ -154,6 +154,6 @@ pub(crate) fn digest_term(id: SessionId, timeout_ms: u32, secret: SessionSecret,
     bytes[8..12].copy_from_slice(&timeout_ms.to_le_bytes());
     bytes[12..28].copy_from_slice(&secret.0);
     bytes[28..].copy_from_slice(&tenant.0.0.to_le_bytes());
-    // Servers of earlier releases, which know no tenants, compute the same term for a session without a tenant.
+    // Stored digests have the shorter term for a session without a tenant.
     xxh3_128(if tenant.is_some() { &bytes } else { &bytes[..28] })
 }

@@ -17,8 +17,8 @@ impl Tree {
 
     pub(crate) fn set_timeline_id(&mut self, zxid: Zxid, id: TimelineId) {
         assert!(self.timeline.is_none(), "the timeline gets a second id at {zxid:?}");
-        // Servers of the first release do not support timelines, and upgrading them begins a new epoch. So if the id is
-        // set in the first epoch, the ensemble never had such servers, and no client has received a zxid without an id.
+        // A history in the first format has no timeline, and gets one in a new epoch. So if the id is set in the first
+        // epoch, no client has received a zxid without an id.
         let last_zxid_without_id = if zxid.epoch() == FIRST_EPOCH { Zxid::ZERO } else { zxid };
         self.timeline = Some(Timeline { id, last_zxid_without_id });
     }

@@ -23,8 +23,7 @@ pub struct Ensemble {
     pub quorum: u8,
     /// Members and connected learners without membership, in the order of their ids.
     pub members: Vec<MemberStatus>,
-    /// The members that are known to be low on disk space, in the same order. Only for servers that support
-    /// [`crate::Features::LOW_DISKS`].
+    /// The members that are known to be low on disk space, in the same order.
     pub low_disks: Vec<ServerId>,
 }
 

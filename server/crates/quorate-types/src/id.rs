@@ -31,8 +31,6 @@ pub struct ServerId(pub u8);
 impl ServerId {
     /// 0 means "no server" in records and messages.
     pub const MIN: ServerId = ServerId(1);
-    /// Servers of the first release reject this id. A server may get it only if all members support
-    /// [`crate::Features::HIGHER_LIMITS`].
     pub const MAX: ServerId = ServerId(255);
 }
 

@@ -18,8 +18,6 @@ pub struct OldMember {
     pub server: ServerId,
     /// The last record of that history that the recovered data has.
     pub zxid: Zxid,
-    /// Servers of earlier releases do not wait for the operator, but elect a leader if they can.
-    pub can_wait: bool,
 }
 
 /// Attempts to join one leader that have failed in a row.
@@ -45,8 +43,6 @@ pub enum JoinFailure {
     Snapshot,
     /// The leader has sent a message that does not fit the step that the learner has reached.
     Unexpected,
-    /// A leader of the first release refuses a server that is no member any more.
-    Removed,
 }
 
 /// The cause, and what to do about it.
@@ -68,9 +64,6 @@ impl fmt::Display for JoinFailure {
             }
             JoinFailure::Unexpected => {
                 f.write_str("the leader sends unexpected messages. Restart it, and report a bug")
-            }
-            JoinFailure::Removed => {
-                f.write_str("it was removed from the ensemble. Stop it, or add it again with `quorate reconfig`")
             }
         }
     }

@@ -1,8 +1,7 @@
 //! Limits of what clients may send.
 //!
-//! Servers of the first release reject records beyond the limits of [`WriteLimits::FIRST_RELEASE`], so a leader uses
-//! higher ones only if all members support [`crate::Features::HIGHER_LIMITS`]. The codecs accept everything up to the
-//! constants whose names begin with `HIGHEST`.
+//! A leader applies its [`WriteLimits`], which settings can raise. The codecs accept everything up to the constants
+//! whose names begin with `HIGHEST`.
 
 /// Maximum bytes of data in one znode, unless a setting raises it. ZooKeeper's clients cannot read more: they reject
 /// messages of more than 1,048,575 bytes (`jute.maxbuffer`).
@@ -32,7 +31,7 @@ pub const HIGHEST_PATH_BYTES: usize = u16::MAX as usize;
 pub const PATH_COMPONENTS_MAX: usize = PATH_BYTES_MAX / 2;
 
 /// Maximum number of identities of a client, besides its roles. A ZooKeeper client can add identities; each write
-/// contains them all. Without [`crate::Features::MANY_ROLES`], this limit includes the roles.
+/// contains them all.
 pub const PROOFS_MAX: usize = 64;
 
 /// Maximum number of roles of a client. Entra ID names up to 200 groups in a token.
@@ -139,15 +138,6 @@ pub struct WriteLimits {
 }
 
 impl WriteLimits {
-    pub const FIRST_RELEASE: WriteLimits = WriteLimits {
-        path_bytes: PATH_BYTES_MAX,
-        data_bytes: DATA_BYTES_MAX,
-        acl_entries: ACL_ENTRIES_MAX,
-        multi_ops: MULTI_OPS_MAX,
-        txn_bytes: TXN_BYTES_MAX,
-        session_timeout_ms: SESSION_TIMEOUT_MS_MAX,
-    };
-
     /// The limits on a server that accepts messages of at most `message_bytes` from ZooKeeper's clients.
     #[must_use]
     pub fn for_messages(message_bytes: usize) -> WriteLimits {
@@ -159,7 +149,7 @@ impl WriteLimits {
             // A txn also contains stats and the ACLs of parents. So a multi of many small operations becomes a txn that
             // is several times as long as the message.
             txn_bytes: message_bytes.saturating_mul(4).clamp(TXN_BYTES_MAX, HIGHEST_TXN_BYTES),
-            ..WriteLimits::FIRST_RELEASE
+            ..WriteLimits::default()
         }
     }
 }
@@ -168,7 +158,14 @@ const _: () = assert!(HIGHEST_DATA_BYTES + HIGHEST_PATH_BYTES + 2 * ACL_BYTES_MA
 
 impl Default for WriteLimits {
     fn default() -> WriteLimits {
-        WriteLimits::FIRST_RELEASE
+        WriteLimits {
+            path_bytes: PATH_BYTES_MAX,
+            data_bytes: DATA_BYTES_MAX,
+            acl_entries: ACL_ENTRIES_MAX,
+            multi_ops: MULTI_OPS_MAX,
+            txn_bytes: TXN_BYTES_MAX,
+            session_timeout_ms: SESSION_TIMEOUT_MS_MAX,
+        }
     }
 }
 

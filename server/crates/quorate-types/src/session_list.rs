@@ -64,7 +64,7 @@ pub enum ClientStream {
     Open,
     /// It has closed, and no request of the session has arrived since.
     Closed,
-    /// The client sends each keep-alive as a call of its own. Only in a learner's report to a leader with
-    /// [`crate::Features::EVENTS`]; elsewhere, such a client counts as `Open`.
+    /// The client sends each keep-alive as a call of its own. Only in a learner's report to its leader;
+    /// elsewhere, such a client counts as `Open`.
     Absent,
 }

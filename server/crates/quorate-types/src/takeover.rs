@@ -95,12 +95,11 @@ pub struct Comparison {
     /// ZooKeeper's txn after which the states were compared.
     pub zxid: Zxid,
     pub is_equal: bool,
-    /// The digests are equal only with [`crate::zookeeper::ascii_path`]. Earlier releases then find a difference, and all
-    /// servers need the same state. So such a comparison is stored as a difference.
+    /// The digests are equal only with [`crate::zookeeper::ascii_path`]. Such a comparison is stored as a difference.
     pub needs_ascii: bool,
 }
 
-/// A txn of a takeover. Only proposed if every member supports [`crate::Features::TAKEOVER`].
+/// A txn of a takeover.
 #[derive(Clone, Debug, PartialEq)]
 pub enum TakeoverStep {
     Begin(Phase),

@@ -31,7 +31,7 @@ pub enum TimelineClaim {
     /// The client states no timeline. Its zxids are taken to be from the current timeline.
     #[default]
     AssumedCurrent,
-    /// The client received its zxids without a timeline id, as from a server of the first release.
+    /// The client received its zxids without a timeline id, before the timeline had one.
     WithoutId,
     Id(TimelineId),
 }

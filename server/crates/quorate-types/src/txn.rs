@@ -17,7 +17,7 @@ use crate::{
 
 /// Version of the binary format.
 const FORMAT: u8 = 1;
-/// The same format with the author at its beginning. Only written once every member supports `Features::AUTHORS`.
+/// The same format with the author at its beginning.
 const FORMAT_WITH_AUTHOR: u8 = 2;
 
 // Kinds of a txn's body.
@@ -26,11 +26,9 @@ const OPEN_SESSION: u8 = 2;
 const CLOSE_SESSION: u8 = 3;
 const RESTORE: u8 = 4;
 const SET_TIMELINE_ID: u8 = 5;
-// These are only written once every member supports `Features::TENANTS`.
 const OPEN_SESSION_OF_TENANT: u8 = 6;
 const BIND_SESSION: u8 = 7;
 const RESTORE_TENANT: u8 = 8;
-// This is only written once every member supports `Features::TAKEOVER`.
 const TAKEOVER: u8 = 9;
 
 // Kinds of a txn's operations.
@@ -39,14 +37,13 @@ const DELETE: u8 = 2;
 const SET_DATA: u8 = 3;
 const SET_ACL: u8 = 4;
 const CHECK: u8 = 5;
-// This is only written once every member supports `Features::COPIES`.
 const CREATE_COPY: u8 = 6;
 
 /// The payload of a [`crate::FrameKind::Txn`] record.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Txn {
-    /// Time by the leader's wall clock, in ms since the Unix epoch. Never less than in the previous txn, unless all
-    /// members support [`crate::Features::TIMES_STEP_BACK`].
+    /// Time by the leader's wall clock, in ms since the Unix epoch. Less than in the previous txn only after the
+    /// clock was set back by much.
     pub time_ms: i64,
     /// The session of the request; [`SessionId::NONE`] if the request has none.
     pub session: SessionId,
@@ -103,7 +100,7 @@ pub enum TxnBody {
     Restore(Restore),
     /// Replaces a part of a tenant's znodes by those of a backup.
     RestoreTenant(TenantRestore),
-    /// Gives the timeline of the state its id. Only proposed if every member supports [`crate::Features::TIMELINES`].
+    /// Gives the timeline of the state its id.
     SetTimelineId(TimelineId),
     /// A step of taking over a ZooKeeper ensemble.
     Takeover(TakeoverStep),

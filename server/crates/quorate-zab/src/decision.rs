@@ -94,8 +94,6 @@ pub enum LeaveCause {
     SnapshotNotReceived,
     /// See [`JoinFailure::Unexpected`].
     UnexpectedMessage,
-    /// See [`JoinFailure::Removed`].
-    NoMember,
     /// A member was recovered by force while this server was out of service: see `forced_recovery`.
     MemberRecovered,
 }
@@ -233,7 +231,6 @@ impl LeaveCause {
             LeaveCause::BadRecord { after } => Some(JoinFailure::BadRecord { after }),
             LeaveCause::SnapshotNotReceived => Some(JoinFailure::Snapshot),
             LeaveCause::UnexpectedMessage => Some(JoinFailure::Unexpected),
-            LeaveCause::NoMember => Some(JoinFailure::Removed),
             LeaveCause::LeaderSteppedDown
             | LeaveCause::LeaderHandedOver { .. }
             | LeaveCause::LeaderUnreachable

@@ -5,8 +5,7 @@
 //! because each server votes for the best one that it hears from, and notifies the others. If a leader is already
 //! established, a server follows it at once.
 //!
-//! Each server's newest notification counts. Rounds tell one election from the next, and let older releases, whose votes
-//! only get better within a round, start afresh.
+//! Each server's newest notification counts. Rounds tell one election from the next.
 
 mod candidacy;
 mod founders;
@@ -135,7 +134,7 @@ impl Election {
 
     fn record_availability(&mut self, from: ServerId, notification: &Notification) {
         let Notification { role, vote, may_vote, .. } = *notification;
-        match self.votes.contains_key(&from) || role == Role::Looking && may_vote != Some(false) {
+        match self.votes.contains_key(&from) || role == Role::Looking && may_vote {
             true => self.engaged.remove(&from),
             false => self.engaged.insert(from),
         };
@@ -151,7 +150,7 @@ impl Election {
         if !local.may_vote() || local.is_outsider(from) {
             return;
         }
-        // The sender first has to reach this server's round: an older release counts no followers from another one.
+        // The sender first has to reach this server's round.
         if notification.round >= local.round {
             local.round = notification.round;
             self.votes.insert(from, vote);
@@ -170,7 +169,7 @@ impl Election {
         let vote = if leader == local.me() { Some(local.own_vote()) } else { self.candidates.get(&leader).copied() };
         if let Some(vote) = vote
             && epoch.is_none()
-            && notification.may_vote != Some(false)
+            && notification.may_vote
         {
             self.votes.insert(from, vote);
         }

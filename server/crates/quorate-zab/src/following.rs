@@ -262,7 +262,7 @@ impl Follower {
         if let Transition::Leave(cause) = end
             && let Some(failure) = cause.join_failure()
         {
-            local.join_attempts.on_failure(self.leader, failure, &local.config.timing, local.now_ms);
+            local.join_attempts.on_failure(self.leader, failure, local.now_ms);
         }
     }
 
@@ -324,7 +324,6 @@ impl Follower {
 fn on_refused(refusal: Refusal) -> Transition {
     match refusal {
         Refusal::NotLeading { .. } => Transition::Leave(LeaveCause::NotLeading),
-        Refusal::Removed { .. } => Transition::Leave(LeaveCause::NoMember),
         Refusal::Diverged { common } => Transition::Halt(Halt::Diverged { common }),
     }
 }

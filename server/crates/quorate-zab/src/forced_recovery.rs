@@ -26,7 +26,7 @@
 //! two cases apart, because the recovered server may have lagged before the outage. And wall clocks may be wrong.
 
 use alloc::vec::Vec;
-use quorate_types::{IncarnationId, OldMember, RecoveredMember, ServerId, Zxid};
+use quorate_types::{IncarnationId, OldMember, RecoveredMember, Zxid};
 
 use crate::lineage::{Lineage, remember};
 use crate::local::Local;
@@ -153,7 +153,7 @@ impl Local {
         self.reported_members.keys().filter_map(|&server| {
             let announced = self.links.provenance(server)?;
             let ancestor = self.provenance.recovered_from(announced)?;
-            Some(OldMember { server, zxid: ancestor.zxid, can_wait: announced.knows_recoveries })
+            Some(OldMember { server, zxid: ancestor.zxid })
         })
     }
 
@@ -161,20 +161,13 @@ impl Local {
     /// does so if it still has the history from before the recovery, and has not overruled the recovery. While it
     /// waits, it takes no part in elections, so it cannot form a quorum against this server.
     pub(crate) fn is_deferred_to_by(&self, other: &Provenance) -> bool {
-        other.knows_recoveries
-            && self.provenance.recovered_from(other).is_some()
-            && !other.has_overruled(self.provenance.lineage.incarnation_id)
+        self.provenance.recovered_from(other).is_some() && !other.has_overruled(self.provenance.lineage.incarnation_id)
     }
 
     /// An operator has recovered this server by force, believing that the other members were lost. Returns whether the
     /// message of one of them proves that their majority is in fact still serving, so that this server has to halt.
     /// That counts only until other servers have joined this one.
-    pub(crate) fn is_overruled_by(&self, from: ServerId, old: &Notification) -> bool {
-        if !old.provenance.knows_recoveries {
-            // A server of an earlier release does not announce that its majority has kept serving despite the forced
-            // recovery. But if it is a leader, it evidently has a majority.
-            return self.yields_to(from, old);
-        }
+    pub(crate) fn is_overruled_by(&self, old: &Notification) -> bool {
         // The old members announce that they have kept serving despite our forced recovery. If their history has no
         // incarnation id, they cannot record that in their log, and may forget it. One member's word is then not
         // enough, and this server keeps running until a whole quorum says so.

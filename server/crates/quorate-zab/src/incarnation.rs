@@ -15,10 +15,9 @@
 //! - A server announces only the id of a marker that it knows to be committed, because another first leader could still
 //!   replace an uncommitted one. No txn is proposed before its marker is committed, so a server with a txn knows the
 //!   id.
-//! - A disk from an earlier release has no id. It may be a leftover, or the disk of a member that went back to that
-//!   release for a while. Those releases do keep the random id of the state's timeline, which only a restore changes.
-//!   So if only one of two servers has an incarnation id, they are foreign if the other has a timeline that they do not
-//!   share.
+//! - The first formats of a disk have no id. Such a disk may be a leftover, or that of a member. Most of them do have
+//!   the random id of the state's timeline, which only a restore changes. So if only one of two servers has an
+//!   incarnation id, they are foreign if the other has a timeline that they do not share.
 //!
 //! **An example.** Servers 1 and 2 have the id 0xa, and logs that end at 1:5. Server 3 starts with the id 0xb and a log
 //! that ends at 7:900. Servers 1 and 2 ignore its vote, and elect one of themselves. Server 3 sees that two of three
@@ -28,7 +27,7 @@
 //! set an ensemble up again write the same file again, so that id is equal in exactly the case that matters.
 
 use alloc::vec::Vec;
-use quorate_types::{Features, IncarnationId, Role, ServerId, Zxid};
+use quorate_types::{IncarnationId, Role, ServerId, Zxid};
 
 use crate::leading::Leader;
 use crate::local::Local;
@@ -51,7 +50,7 @@ impl Local {
         let timelines = if is_amnesiac { &[] } else { &self.timelines[..] };
         let has_changed = lineage != self.provenance.lineage || timelines != self.provenance.timelines;
         if has_changed {
-            self.provenance = Provenance { lineage, timelines: timelines.to_vec(), ..self.provenance };
+            self.provenance = Provenance { lineage, timelines: timelines.to_vec() };
         }
         has_changed
     }
@@ -94,7 +93,7 @@ impl Local {
                 .then_some(Halt::Superseded { recovered_at: ancestor.zxid, last: self.history.last() });
         }
         if let Some(ancestor) = self.provenance.recovered_from(&foreign.provenance) {
-            let is_overruled = is_outnumbered || self.is_overruled_by(from, foreign);
+            let is_overruled = is_outnumbered || self.is_overruled_by(foreign);
             return is_overruled.then_some(Halt::Overruled { recovered_at: ancestor.zxid });
         }
         // A server whose log names it as the only member can lead without any vote. Ignoring its vote does not stop it,
@@ -125,7 +124,7 @@ impl Local {
     /// members.
     pub(crate) fn without_influence(&self, foreign: Notification) -> Notification {
         let members = self.configs.newest().unwrap_or(&self.config.founding).clone();
-        Notification { role: Role::Looking, vote: None, epoch: None, may_vote: Some(false), members, ..foreign }
+        Notification { role: Role::Looking, vote: None, epoch: None, may_vote: false, members, ..foreign }
     }
 
     /// The incarnation id of this server's history, according to the announcement of another member. If that member was
@@ -144,11 +143,10 @@ impl Leader {
     /// The incarnation id to write into the first record of the next epoch, for a history that has none. Returns `None`
     /// if the history has one, or if it is not safe to choose one yet.
     ///
-    /// Earlier releases keep no id in their snapshots. So after a return to one of them, some members may still have an
-    /// id while others have lost it, and a second id would make them foreign to each other. An existing history
-    /// therefore gets an id only while all members are connected and updated, and if any of them knows an id, that one
-    /// is used. A member that was recovered by force never connects, but its announcement has the id that it had
-    /// before.
+    /// Some disks of one history may have an id while others lack it, and a second id would make them foreign to each
+    /// other. An existing history therefore gets an id only while all members are connected, and if any of them knows
+    /// an id, that one is used. A member that was recovered by force never connects, but its announcement has the id
+    /// that it had before.
     pub(crate) fn missing_incarnation_id(&self, local: &Local) -> Option<IncarnationId> {
         if local.configs.incarnation_id().is_some() {
             return None;
@@ -160,9 +158,8 @@ impl Leader {
         let others = || local.configs.servers().into_keys().filter(|server| *server != local.me());
         for server in others() {
             let is_connected = self.connection_with(server).is_some();
-            let keeps_ids = local.links.features(server).is_some_and(|known| known.contains(Features::INCARNATIONS));
             let is_recovered = local.recovered_members().any(|(member, _)| member.server == server);
-            let has_reported = is_connected && keeps_ids || is_recovered;
+            let has_reported = is_connected || is_recovered;
             if !has_reported {
                 return None;
             }

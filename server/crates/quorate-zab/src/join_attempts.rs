@@ -6,8 +6,6 @@
 
 use quorate_types::{FailedJoins, JoinFailure, ServerId};
 
-use crate::config::Timing;
-
 /// Failures in a row from which a server pauses and reports. Fewer are usual while the leadership changes.
 const FAILURES_MIN: u32 = 3;
 
@@ -24,11 +22,10 @@ pub(crate) struct JoinAttempts {
 }
 
 impl JoinAttempts {
-    pub(crate) fn on_failure(&mut self, leader: ServerId, cause: JoinFailure, timing: &Timing, now_ms: u64) {
+    pub(crate) fn on_failure(&mut self, leader: ServerId, cause: JoinFailure, now_ms: u64) {
         let attempts = self.failures_with(leader).saturating_add(1);
         self.failed = Some(FailedJoins { leader, attempts, cause });
         let pause_ms = match cause {
-            JoinFailure::Removed => timing.init_limit_ms,
             // Waiting for the timeout has already delayed the next attempt. The timeout grows with each failure, so it
             // serves as the backoff.
             JoinFailure::TimedOut => 0,

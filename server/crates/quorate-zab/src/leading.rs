@@ -32,7 +32,7 @@ mod view;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
-use quorate_types::{Epoch, Features, Role, ServerId, Zxid};
+use quorate_types::{Epoch, Role, ServerId, Zxid};
 
 use self::lag::LagTracker;
 use self::learner::{EpochAck, Learner};
@@ -163,8 +163,7 @@ impl Leader {
         }
         let joined_early = !matches!(self.stage, Stage::Synchronizing | Stage::Broadcast);
         let own_version = local.configs.newest().map_or(Zxid::ZERO, |members| members.version);
-        let may_be_log_source = info.voting_status == VotingStatus::Voter
-            && local.links.features(server).is_some_and(|features| features.contains(Features::LOG_RECOVERY));
+        let may_be_log_source = info.voting_status == VotingStatus::Voter;
         if joined_early && local.configs.is_voter(server) && info.config_version > own_version && !may_be_log_source {
             // The learner knows a committed configuration that this log does not hold, so another server has to lead.
             local.close(connection, out);

@@ -4,8 +4,8 @@
 //! ```text
 //! incarnation id u64 | count u8 | ancestors ... | count u8 | overruled ids u64 ...
 //! ```
-//! Both lists are left out if they are empty, and so is everything if there is no id. Earlier releases stop reading
-//! before the id or after it, and drop the rest from the markers and snapshots that they write.
+//! Both lists are left out if they are empty, and so is everything if there is no id. The first formats end before the
+//! id or after it.
 
 use alloc::vec::Vec;
 use quorate_types::codec::{DecodeError, Reader};
@@ -30,7 +30,7 @@ pub struct Lineage {
 pub struct Ancestor {
     pub incarnation_id: Option<IncarnationId>,
     /// A second random id of the old history, which is part of its state, and changes only with a restore. It
-    /// identifies a disk from an earlier release, which has no incarnation id.
+    /// identifies a disk whose format has no incarnation id.
     pub timeline: Option<TimelineId>,
     /// The last record that the recovered disk had.
     pub zxid: Zxid,
@@ -51,8 +51,8 @@ impl Lineage {
         self.ancestors.last().map(|ancestor| ancestor.zxid)
     }
 
-    /// Completes the lineage of a record with that of the records `before` it. A record that an earlier release has
-    /// written lacks the id or the lists, which does not mean that they were removed.
+    /// Completes the lineage of a record with that of the records `before` it. A record in one of the first
+    /// formats lacks the id or the lists, which does not mean that they were removed.
     pub(crate) fn inherit(&mut self, before: &Lineage) {
         self.incarnation_id = self.incarnation_id.or(before.incarnation_id);
         if self.ancestors.is_empty() {

@@ -122,13 +122,6 @@ impl Local {
         self.voting_status == VotingStatus::Voter
     }
 
-    /// The digest for a learner. One that knows no checksum votes gets none: it would discard its data on this server's
-    /// word.
-    pub(crate) fn digest_for(&self, learner: ServerId) -> Digest {
-        let knows_votes = self.links.features(learner).is_some_and(|known| known.contains(Features::CHECKSUM_VOTES));
-        if knows_votes { self.digest } else { Digest::default() }
-    }
-
     /// Whether this server has never promised or logged anything. `false` if its disk is known to have lost data.
     pub(crate) fn is_blank(&self) -> bool {
         let is_trusted = self.voting_status == VotingStatus::Voter || self.may_bootstrap;
@@ -442,7 +435,7 @@ impl Local {
         let LeaderView { role, vote, epoch } = *view;
         let is_blank = role == Role::Looking && self.is_blank();
         let round = self.round;
-        let may_vote = Some(self.may_vote());
+        let may_vote = self.may_vote();
         let unreachable = self.unreachable();
         let provenance = Box::new(self.provenance.clone());
         Notification {

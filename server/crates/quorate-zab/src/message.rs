@@ -59,12 +59,6 @@ pub enum Refusal {
         /// The leader, as far as the server knows.
         hint: Option<ServerId>,
     },
-    /// A committed configuration removed the learner from the ensemble. Only leaders of the first release refuse such a
-    /// learner. Leaders of later releases let it follow without a vote.
-    Removed {
-        /// The version of the configuration that removed the learner.
-        version: Zxid,
-    },
     /// The learner has applied records that the leader's history lacks, or both have different records with the same
     /// zxid. One of the two disks is wrong: the learner stops, and an operator has to decide.
     Diverged {
@@ -186,7 +180,7 @@ pub enum Message {
         zxid: Zxid,
     },
     /// Transfers leadership: `target` begins discovery, and all other servers follow it without an election. If
-    /// `target` has no plan yet, it is asked to send its log: see [`quorate_types::Features::LOG_RECOVERY`].
+    /// `target` has no plan yet, it is asked to send its log: see `log_recovery`.
     Handoff {
         epoch: Epoch,
         /// Has every record that this leader has proposed, or a later log.
@@ -218,8 +212,8 @@ pub struct Notification {
     pub is_blank: bool,
     /// This notification answers another one, and needs no answer.
     pub is_answer: bool,
-    /// Whether the sender would vote if it found a server to vote for. `None` from older releases.
-    pub may_vote: Option<bool>,
+    /// Whether the sender would vote if it found a server to vote for.
+    pub may_vote: bool,
     /// The servers to which the sender's links are down. Only for operators.
     pub unreachable: Vec<ServerId>,
     /// Where the sender's history comes from.

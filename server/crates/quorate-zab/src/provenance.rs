@@ -5,15 +5,11 @@ use quorate_types::{IncarnationId, TimelineId};
 
 use crate::lineage::{Ancestor, Lineage};
 
-/// The default value is what a server of an earlier release announces: no incarnation id, and no timelines.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Provenance {
     pub lineage: Lineage,
     /// The timelines that the server's state has had since the snapshot from which the process started, oldest first.
     pub timelines: Vec<TimelineId>,
-    /// The server's release follows the rules for forced recoveries, and fills in all fields of this announcement.
-    /// Earlier releases announce at most their incarnation id.
-    pub knows_recoveries: bool,
 }
 
 impl Provenance {
@@ -27,12 +23,11 @@ impl Provenance {
         }
     }
 
-    /// Compares this history, which has an incarnation id, with one from an earlier release that has none. It uses the
-    /// ids of their *timelines*: a random id in the state, which only a restore changes. If this history has no such id
-    /// yet, any id of the other one counts as foreign. Waiting for it would not help, because it is chosen only once
-    /// all members have connected, which a member with a foreign disk never does.
+    /// Compares this history, which has an incarnation id, with one whose format has none. It uses the ids of their
+    /// *timelines*: a random id in the state, which only a restore changes. If this history has no such id yet, any id
+    /// of the other one counts as foreign: a member would have got its id from this history.
     fn is_foreign_to_disk_without_id(&self, other: &Provenance) -> bool {
-        let are_known = self.knows_recoveries && !other.timelines.is_empty();
+        let are_known = !other.timelines.is_empty();
         let is_unrelated = are_known && !self.timelines.iter().any(|timeline| other.timelines.contains(timeline));
         is_unrelated || self.recovered_from(other).is_some()
     }

@@ -56,9 +56,7 @@ impl Zab {
     /// Sends the leader's replica a report of faster links, even while this server synchronizes: on a slow link, that
     /// takes as long as the write that it waits for.
     pub fn report_faster_links(&mut self, payload: Bytes, out: &mut Vec<Output>) {
-        if let State::Following(follower) = &self.state
-            && self.features_of(follower.leader()).contains(quorate_types::Features::LINK_COMPARISONS)
-        {
+        if let State::Following(follower) = &self.state {
             follower.send_to_leader(payload, &self.local, out);
         }
     }

@@ -11,7 +11,7 @@
 //! **The rule.** The server may vote as soon as each other member, observers included, has answered or is vouched for.
 //! A server *vouches* for a member whose host refuses its connections, if it has been running for the whole wait itself
 //! and knows of no recovery. It does not vouch for a silent member, which may be serving behind a partition. Otherwise
-//! the fixed wait applies, as it does beside older releases, which echo nothing.
+//! the fixed wait applies.
 //!
 //! **An example.** Server 3 is stopped, and server 2 pauses for 4 s. When it continues, server 1 answers within a round
 //! trip and vouches for server 3, so the two elect a leader at once. Had server 1 been frozen, too, neither could
@@ -22,7 +22,7 @@ use quorate_types::ServerId;
 
 use crate::local::Local;
 
-/// The part of a [`crate::Notification`] that belongs to roll calls. Older releases send the default.
+/// The part of a [`crate::Notification`] that belongs to roll calls.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RollCall {
     /// The number of the sender's own roll call, while it has one.

@@ -47,14 +47,6 @@ impl Zab {
         self.other_members().fold(Features::ALL, |common, server| common & self.local.support.of(server))
     }
 
-    /// Whether all members support `wanted`. If the replicated state shows that it `is_in_use`, an earlier leader has
-    /// found that out, which then counts for the members that have announced nothing to this process.
-    #[must_use]
-    pub fn all_members_support(&self, wanted: Features, is_in_use: bool) -> bool {
-        self.common_features().contains(wanted)
-            || is_in_use && self.other_members().all(|server| !self.local.support.has_denied(server, wanted))
-    }
-
     /// What to keep for [`crate::Input::Recalled`] at the next start.
     #[must_use]
     pub fn remembered_features(&self) -> Option<&RememberedFeatures> {

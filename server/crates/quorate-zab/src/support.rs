@@ -38,11 +38,6 @@ impl Support {
         self.announced.get(&server).copied().or(remembered.map(|remembered| remembered.features)).unwrap_or_default()
     }
 
-    /// Whether a server has announced features that do not include all of `wanted`.
-    pub(crate) fn has_denied(&self, server: ServerId, wanted: Features) -> bool {
-        self.announced.get(&server).is_some_and(|features| !features.contains(wanted))
-    }
-
     /// Adapts what is remembered to the announcements, and to the configurations at the end of the log.
     pub(crate) fn update(&mut self, me: ServerId, configs: Option<&Configs>) {
         let earlier = self.remembered.take();

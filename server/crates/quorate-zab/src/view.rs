@@ -149,17 +149,13 @@ impl Local {
         let member = known.get(&server);
         let votes = member.is_some_and(|member| member.role == MemberRole::Participant);
         let is_foreign = self.is_foreign_server(server);
-        // A voter of an older release votes while it looks for a leader, unless it is amnesiac.
-        let has_no_vote =
-            |last: &Notification| last.role == Role::Looking && !last.may_vote.unwrap_or(last.vote.is_some());
+        let has_no_vote = |last: &Notification| last.role == Role::Looking && !last.may_vote;
         MemberStatus {
             server,
             role: member.map(|member| member.role),
             address: member.map_or_else(Bytes::new, |member| member.address.clone()),
             state: match reported_role {
                 _ if !self.links.is_up(server) => MemberState::Unreachable,
-                // An older release reports the leader that it has found only to servers that look for one.
-                Some(Role::Looking) if self.has_leader => MemberState::Unknown,
                 Some(role) => state(role),
                 None => MemberState::Unknown,
             },

@@ -133,7 +133,7 @@ impl Zab {
             has_met_quorum: false,
             failures: None,
             join_attempts: JoinAttempts::default(),
-            provenance: Provenance { knows_recoveries: true, ..Provenance::default() },
+            provenance: Provenance::default(),
             timelines: Vec::new(),
             overruled: Vec::new(),
             damaged_record: None,

@@ -116,9 +116,6 @@ impl Reconfiguration {
                 let current = ensemble.version;
                 match self.expected_version {
                     -1 => self.check_access(current)?,
-                    // Quorate's first release published the version of the configuration instead of the mzxid, so
-                    // clients may still expect that version.
-                    expected if expected as u64 == current.0 => self.check_access(current)?,
                     _ => (Stage::VersionBarrier { current }, barrier()),
                 }
             }
@@ -382,10 +379,10 @@ mod tests {
     fn conditional_change_expects_version_of_config_znode() {
         let is_accepted =
             |next: &Next| matches!(next, Next::Send(Op::Local(LocalOp::Read { op: ReadOp::Access { .. }, .. })));
-        for current in [-1, 0x25, 0x20] {
+        for current in [-1, 0x25] {
             assert!(is_accepted(&begin_conditional_change(current)), "{current:x}");
         }
-        for current in [0, 0x1f, 0x24, 0x26] {
+        for current in [0, 0x1f, 0x20, 0x24, 0x26] {
             let Next::Reject(error) = begin_conditional_change(current) else { panic!("{current:x} is accepted") };
             assert_eq!(error.code(), Code::BadVersion, "{current:x}");
         }
@@ -402,8 +399,7 @@ mod tests {
             panic!("no further operation")
         };
         assert_eq!((add.len(), remove.len(), if_version), (0, 0, Some(Zxid(7))));
-        // A leader that runs Quorate's first release creates no new version for an empty change.
-        assert!(matches!(change.next(&members(Zxid(7))), Next::SendAsServer(Op::Update(Update::Write(_)))));
+        assert!(matches!(change.next(&members(Zxid(8))), Next::SendAsServer(Op::Update(Update::Write(_)))));
     }
 
     #[test]

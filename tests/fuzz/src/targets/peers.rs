@@ -175,5 +175,5 @@ impl Sink for Checker {
 
     fn dialed(&self, _: ServerId, _: Option<ConnectionFailure>) {}
 
-    fn address_checked(&self, _: u64, _: ServerId, _: Option<String>) {}
+    fn address_checked(&self, _: u64, _: Option<String>) {}
 }

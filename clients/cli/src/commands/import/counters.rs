@@ -5,12 +5,10 @@ use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use quorate_client::ops::Create;
-use quorate_client::{Acl, AclEntry, Call, Client, CreateMode, Error, Perms, Reason};
+use quorate_client::{Acl, AclEntry, Call, Client, CreateMode, Perms};
 
-use super::rehearsal::refusal;
 use crate::commands::export_document::ImportedZnode;
 use crate::exposure::parent_of;
-use crate::report::print_message;
 
 const SEQUENCE_DIGITS: usize = 10;
 
@@ -60,8 +58,8 @@ impl ImportedZnode {
     }
 }
 
-/// Completes the counters of znodes at their new paths, or clears them if the servers cannot raise any.
-pub(crate) async fn prepare(client: &Client, nodes: &mut [ImportedZnode]) -> Result<(), Error> {
+/// Completes the counters of znodes at their new paths.
+pub(crate) fn prepare(nodes: &mut [ImportedZnode]) {
     let parents: HashSet<String> = nodes.iter().filter_map(|node| parent_of(&node.path)).map(str::to_owned).collect();
     let mut creations: HashMap<&str, u32> = HashMap::new();
     for node in nodes.iter() {
@@ -75,18 +73,4 @@ pub(crate) async fn prepare(client: &Client, nodes: &mut [ImportedZnode]) -> Res
         counters.number = counters.number.filter(|number| number < next);
         counters.is_emptied &= !parents.contains(path);
     }
-    let Some(first) = nodes.iter().find(|node| node.counters.number.is_some() || node.counters.is_emptied) else {
-        return Ok(());
-    };
-    let probe = client.multi().add(first.create(client, None)).add(client.check(&first.path).not_exists());
-    if refusal(probe.await, &[Reason::InvalidAcl, Reason::Unimplemented])?.is_some() {
-        print_message(
-            "warning: not all servers support copies of queues and containers, so new sequence numbers may be below \
-             the copied ones, and empty containers stay: update the servers first",
-        );
-        for node in nodes.iter_mut() {
-            node.counters = Counters::default();
-        }
-    }
-    Ok(())
 }

@@ -86,7 +86,7 @@ async fn inspect(client: &Client, node: &ImportedZnode, is_parent: bool, overwri
     if let ([read, Ok(ReadResult::Acl(found))], Some(acl)) = (&results[..], &node.acl) {
         let lacks_data = found.stat.version == 0 && found.stat.data_length == 0;
         let mark = if found.acl == *acl { None } else { mark_in(&found.acl).cloned() };
-        // As releases up to 0.1.4 leave it. Others may have put znodes there, so it must not come to look protected.
+        // A leftover without a mark. Others may have put znodes there, so it must not come to look protected.
         let is_open = matches!(read, Ok(ReadResult::Znode(znode)) if znode.data.is_none())
             && found.acl == Acl::open()
             && !acl.is_for_subtree()

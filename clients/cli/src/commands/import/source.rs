@@ -46,7 +46,7 @@ impl Source {
             None => Err(with_file_name(format!("{} is not below {}, the top of the export", node.path, head.path))),
         });
         let mut nodes: Vec<ImportedZnode> = nodes.collect::<Result<_, Failure>>()?;
-        counters::prepare(client, &mut nodes).await?;
+        counters::prepare(&mut nodes);
         let tenant_change = match nodes.iter().find_map(|node| node.tenant.as_deref()) {
             Some(tenant) => TenantChange::find(client, tenant, to.unwrap_or(&head.path)).await?,
             None => None,

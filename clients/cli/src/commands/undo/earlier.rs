@@ -153,10 +153,7 @@ impl Earlier {
             last_acls => last_acls?,
         };
         self.knows_lost_access = self.changes.is_complete && last_acls.is_complete;
-        let caller = match client.caller().await {
-            Err(error) if error.reason() == Reason::Unimplemented => Vec::new(),
-            caller => caller?.identities().to_vec(),
-        };
+        let caller = client.caller().await?.identities().to_vec();
         let highest = znodes.first().map_or(top, |znode| &znode.path);
         // Below an ancestor that the caller may not read, an open znode may have been opened on purpose.
         let may_protect = |acl: &Option<Acl>| acl.as_ref().is_none_or(Acl::is_for_subtree);
@@ -178,7 +175,7 @@ impl Earlier {
             open_acls.omit_default(znode);
         }
         self.znodes = znodes.into_iter().map(ImportedZnode::from).collect();
-        counters::prepare(client, &mut self.znodes).await?;
+        counters::prepare(&mut self.znodes);
         Ok(self)
     }
 

@@ -23,11 +23,6 @@ impl Ensemble {
             .any(|(_, figures)| figures.serving && figures.foreign_ids.contains(&id))
     }
 
-    /// Whether old members run a release that would undo a recovery as soon as they have a majority.
-    pub(super) fn is_recovery_at_risk(&self) -> bool {
-        self.undecided_recoveries().any(|recovery| !recovery.old_can_wait)
-    }
-
     fn undecided_recoveries(&self) -> impl Iterator<Item = &Recovery> {
         let recoveries = self.figures().flat_map(|(_, figures)| &figures.recoveries);
         recoveries
@@ -92,10 +87,6 @@ impl Ensemble {
             Some(last) => format!("their txns after {zxid:#x} up to {last:#x}"),
             None => format!("their txns after {zxid:#x}, if they have any"),
         };
-        let state = match self.is_recovery_at_risk() {
-            false => "the old members wait for your choice",
-            true => "old members of an earlier release would undo that with a majority: start no further one of them",
-        };
         let procedure = match self.has_old_majority() {
             true => "",
             false => {
@@ -104,10 +95,10 @@ impl Ensemble {
             }
         };
         let text = format!(
-            "the data of {recovered} was recovered at zxid {zxid:#x}, and {state}. To keep the recovered data, \
-             set the data of {old} aside, which drops {loss}. To keep the old data, set the data of \
-             {recovered} aside, which drops all writes since the recovery{procedure}. For either, stop the server, run \
-             `quorate set-aside DATA_DIR` on its host, and start it again"
+            "the data of {recovered} was recovered at zxid {zxid:#x}, and the old members wait for your choice. To \
+             keep the recovered data, set the data of {old} aside, which drops {loss}. To keep the old data, set the \
+             data of {recovered} aside, which drops all writes since the recovery{procedure}. For either, stop the \
+             server, run `quorate set-aside DATA_DIR` on its host, and start it again"
         );
         Some(problem(Critical, None, RECOVERY_PAGE, text))
     }
@@ -152,7 +143,7 @@ fn of_outnumbered(id: u32) -> ClusterProblem {
     problem(Warning, id, FOREIGN_DISK_PAGE, text)
 }
 
-/// `None` for a server without data, or of an earlier release.
+/// `None` for a server without data.
 fn describe_disk(id: u32, figures: &ServerFigures) -> Option<String> {
     let zxid = figures.storage?.logged_zxid;
     // After a crash, a server applies the end of its log only when it has a leader. Until then, it may know no time.

@@ -16,7 +16,7 @@ const ROTATION_MS_MAX: u64 = 120_000;
 const KEY_CHARS: usize = 8;
 
 impl Ensemble {
-    /// One problem for each issuer on which servers disagree. Servers of earlier releases report none, and do not count.
+    /// One problem for each issuer on which servers disagree.
     pub(super) fn of_issuers(&self) -> Vec<ClusterProblem> {
         let reports: Vec<(u32, &TokenIssuers)> =
             self.figures().filter_map(|(id, figures)| Some((id, figures.token_issuers.as_ref()?))).collect();

@@ -22,7 +22,7 @@ impl KeyUrl {
         if authority.as_str().contains('@') {
             return Err("a URL must not contain a password: use keys_token_file".to_owned());
         }
-        // `Uri` does not check the port. Earlier releases used the default port for an invalid one.
+        // `Uri` does not check the port.
         let after_host = authority.as_str().strip_prefix(authority.host());
         if !matches!(after_host, Some("" | ":")) && authority.port_u16().is_none() {
             tracing::warn!(url = text, "invalid port in the URL of keys: the default port is used");

@@ -11,6 +11,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use quorate_auth::Authenticator;
 use quorate_net::connections::connection::Connection;
 use quorate_net::flow::Flow;
+use quorate_net::text_format::TextFormat;
 use quorate_net::threads::ApiThreads;
 use quorate_replica::{Delivery, Order};
 use quorate_runtime::delivery_queue::DeliveryQueue;
@@ -84,9 +85,7 @@ impl MockDriver {
 
     /// Returns the metrics as text.
     pub(super) fn metrics(&self) -> String {
-        let mut text = String::new();
-        self.runtime.handles.metrics.encode(None, Queues::default(), &mut text).unwrap();
-        text
+        self.runtime.handles.metrics.encode(None, Queues::default(), TextFormat::OpenMetrics).unwrap()
     }
 
     /// Receives the next item, which must be a unary call.

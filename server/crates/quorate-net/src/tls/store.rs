@@ -118,7 +118,7 @@ impl Store {
     }
 
     fn read(&self) -> Result<Vec<u8>, TlsError> {
-        quorate_text::read(&self.path)
+        quorate_text::read_text_or_binary(&self.path)
             .map_err(|error| TlsError::File { path: self.path.clone(), reason: pem::Error::Io(error) })
     }
 

@@ -111,7 +111,7 @@ pub(crate) fn notification(wire: v1::Notification) -> Result<Notification, Decod
         is_blank: wire.is_blank,
         is_answer: wire.is_answer,
         provenance: provenance(wire.founding_id, wire.provenance),
-        may_vote: wire.may_vote,
+        may_vote: wire.may_vote.unwrap_or_default(),
         unreachable: wire.unreachable_ids.into_iter().filter_map(super::server_id).collect(),
         roll_call: RollCall {
             challenge: wire.challenge,
@@ -140,7 +140,6 @@ fn refusal(refused: v1::Refused) -> Result<Refusal, DecodeError> {
     use v1::refused::Reason;
     match refused.reason.ok_or(DecodeError::Invalid("refusal"))? {
         Reason::NotLeading(not) => Ok(Refusal::NotLeading { hint: not.leader_id.map(server).transpose()? }),
-        Reason::Removed(removed) => Ok(Refusal::Removed { version: Zxid(removed.config_version) }),
         Reason::Diverged(diverged) => Ok(Refusal::Diverged { common: Zxid(diverged.common_zxid) }),
     }
 }
@@ -185,7 +184,6 @@ fn server(id: u32) -> Result<ServerId, DecodeError> {
 }
 
 fn provenance(incarnation_id: Option<u64>, wire: Option<v1::Provenance>) -> Box<Provenance> {
-    let knows_recoveries = wire.is_some();
     let wire = wire.unwrap_or_default();
     let ancestor = |wire: v1::Ancestor| Ancestor {
         incarnation_id: wire.founding_id.map(IncarnationId),
@@ -198,5 +196,5 @@ fn provenance(incarnation_id: Option<u64>, wire: Option<v1::Provenance>) -> Box<
         overruled: wire.overruled_ids.into_iter().map(IncarnationId).collect(),
     };
     let timelines = wire.timeline_ids.into_iter().map(TimelineId).collect();
-    Box::new(Provenance { lineage, timelines, knows_recoveries })
+    Box::new(Provenance { lineage, timelines })
 }

@@ -61,11 +61,9 @@ fn provenance() -> impl Strategy<Value = Box<Provenance>> {
     let timeline = || any::<u64>().prop_map(TimelineId);
     let ancestor = (proptest::option::of(incarnation()), proptest::option::of(timeline()), zxid())
         .prop_map(|(incarnation_id, timeline, zxid)| Ancestor { incarnation_id, timeline, zxid });
-    let lists = proptest::option::of((vec(ancestor, 0..3), vec(incarnation(), 0..3), vec(timeline(), 0..3)));
-    (proptest::option::of(incarnation()), lists).prop_map(|(incarnation_id, lists)| {
-        let knows_recoveries = lists.is_some();
-        let (ancestors, overruled, timelines) = lists.unwrap_or_default();
-        Box::new(Provenance { lineage: Lineage { incarnation_id, ancestors, overruled }, timelines, knows_recoveries })
+    let lists = (vec(ancestor, 0..3), vec(incarnation(), 0..3), vec(timeline(), 0..3));
+    (proptest::option::of(incarnation()), lists).prop_map(|(incarnation_id, (ancestors, overruled, timelines))| {
+        Box::new(Provenance { lineage: Lineage { incarnation_id, ancestors, overruled }, timelines })
     })
 }
 
@@ -106,7 +104,6 @@ fn from_leader() -> impl Strategy<Value = Message> {
     let plan = prop_oneof![Just(Plan::Diff), Just(Plan::Trunc), Just(Plan::Snap)];
     let refusal = prop_oneof![
         option::of(server()).prop_map(|hint| Refusal::NotLeading { hint }),
-        zxid().prop_map(|version| Refusal::Removed { version }),
         zxid().prop_map(|common| Refusal::Diverged { common }),
     ];
     prop_oneof![
@@ -147,7 +144,7 @@ fn any_notification() -> impl Strategy<Value = Notification> {
     });
     let members =
         (zxid(), btree_map(server(), member, 0..8)).prop_map(|(version, servers)| Members { version, servers });
-    let flags = (any::<bool>(), any::<bool>(), any::<Option<bool>>(), vec(server(), 0..4), provenance());
+    let flags = (any::<bool>(), any::<bool>(), any::<bool>(), vec(server(), 0..4), provenance());
     let roll_call = (any::<Option<u64>>(), any::<Option<u64>>(), vec(server(), 0..4));
     let roll_call = roll_call.prop_map(|(challenge, echo, vouches_for)| RollCall { challenge, echo, vouches_for });
     (role, any::<u64>(), option::of(vote), option::of(epoch()), members, roll_call, flags).prop_map(

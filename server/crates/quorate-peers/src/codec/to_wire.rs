@@ -153,7 +153,7 @@ fn from_learner(message: &Message) -> Option<Request> {
                 accepted_epoch: accepted_epoch.0,
                 config_version: config_version.0,
                 founding_id: provenance.lineage.incarnation_id.map(|id| id.0),
-                provenance: wire_provenance(provenance),
+                provenance: Some(wire_provenance(provenance)),
                 standing: wire_voting_status(*voting_status),
             })
         }
@@ -238,14 +238,14 @@ pub(crate) fn wire_notification(notification: &Notification) -> v1::Notification
     v1::Notification {
         role: role.into(),
         round: *round,
-        vote: vote.map(|vote| v1::Vote { last_zxid: vote.last.0, priority: 0, leader_id: vote.leader.0.into() }),
+        vote: vote.map(|vote| v1::Vote { last_zxid: vote.last.0, leader_id: vote.leader.0.into() }),
         epoch: epoch.map(|epoch| epoch.0),
         members: bytes.into(),
         is_answer: *is_answer,
         founding_id: provenance.lineage.incarnation_id.map(|id| id.0),
-        provenance: wire_provenance(provenance),
+        provenance: Some(wire_provenance(provenance)),
         is_blank: *is_blank,
-        may_vote: *may_vote,
+        may_vote: Some(*may_vote),
         unreachable_ids: unreachable.iter().map(|server| server.0.into()).collect(),
         challenge: roll_call.challenge,
         echo: roll_call.echo,
@@ -286,20 +286,19 @@ fn wire_refusal(refusal: &Refusal) -> v1::refused::Reason {
         Refusal::NotLeading { hint } => {
             Reason::NotLeading(v1::NotLeading { leader_id: hint.map(|leader| leader.0.into()) })
         }
-        Refusal::Removed { version } => Reason::Removed(v1::Removed { config_version: version.0 }),
         Refusal::Diverged { common } => Reason::Diverged(v1::Diverged { common_zxid: common.0 }),
     }
 }
 
-fn wire_provenance(Provenance { lineage, timelines, knows_recoveries }: &Provenance) -> Option<v1::Provenance> {
+fn wire_provenance(Provenance { lineage, timelines }: &Provenance) -> v1::Provenance {
     let ancestor = |ancestor: &Ancestor| v1::Ancestor {
         founding_id: ancestor.incarnation_id.map(|id| id.0),
         timeline_id: ancestor.timeline.map(|id| id.0),
         zxid: ancestor.zxid.0,
     };
-    knows_recoveries.then(|| v1::Provenance {
+    v1::Provenance {
         timeline_ids: timelines.iter().map(|id| id.0).collect(),
         ancestors: lineage.ancestors.iter().map(ancestor).collect(),
         overruled_ids: lineage.overruled.iter().map(|id| id.0).collect(),
-    })
+    }
 }

@@ -103,14 +103,13 @@ async fn download(
     let (mut call, _) = dial::dial(shared, session.peer, purpose).await?;
     call.set_message_bytes_max(MESSAGE_BYTES_MAX);
     let Part::Start(start) = next_part(shared, &mut call).await? else { return Err(TransferError::WrongSnapshot) };
-    let continues = (start.offset, start.checksum) == (offset, Some(checksum));
+    let continues = (start.offset, start.checksum) == (offset, checksum);
     if start.header.position != base || start.offset != 0 && !continues {
         return Err(TransferError::WrongSnapshot);
     }
     let bytes = start.file_bytes;
     let offset = start.offset;
     tracing::info!(peer = %session.peer, zxid = %base.zxid, bytes, offset, "receiving snapshot");
-    let acknowledges = start.checksum.is_some();
     let (to_writer, parts) = mpsc::channel(limits::SNAPSHOT_CHUNKS);
     let writer = {
         let progress = Progress::new(Arc::clone(shared), Arc::clone(session));
@@ -127,10 +126,8 @@ async fn download(
         if to_writer.send(part).await.is_err() || is_last {
             break;
         }
-        if acknowledges {
-            codec::put(&v1::SnapshotRequest::default(), &mut out);
-            call.send(&mut out)?;
-        }
+        codec::put(&v1::SnapshotRequest::default(), &mut out);
+        call.send(&mut out)?;
         progress.report();
     }
     drop(to_writer);
@@ -170,7 +167,7 @@ fn write_parts(
                 pieces.extend_from_slice(&end);
                 receiver.chunk(&std::mem::take(&mut pieces).into())?;
             }
-            Part::Footer(_) if start.checksum.is_some_and(|checksum| checksum != receiver.checksum()) => {
+            Part::Footer(_) if start.checksum != receiver.checksum() => {
                 return Err(TransferError::Checksum);
             }
             Part::Footer(footer) => {
@@ -181,7 +178,7 @@ fn write_parts(
             Part::Start(_) => return Err(TransferError::WrongSnapshot),
         }
     }
-    *file.lock() = start.checksum.map(|checksum| File::Partial(receiver, checksum));
+    *file.lock() = Some(File::Partial(receiver, start.checksum));
     Err(TransferError::Closed)
 }
 

@@ -41,8 +41,7 @@ pub(crate) async fn send(
     let peer = session.peer;
     let zxid = Zxid(request.zxid);
     let rate_limiter = RateLimiter { bytes_per_second: shared.snapshot_bytes_per_second, due: Instant::now() };
-    let window = request.acknowledges.then(Window::new);
-    let mut sender = Sender { call, out: PiecesMut::default(), window, rate_limiter, bytes: 0 };
+    let mut sender = Sender { call, out: PiecesMut::default(), window: Window::new(), rate_limiter, bytes: 0 };
     let sent = async {
         match sender.send_file(shared, request).await {
             Ok(()) => tracing::info!(peer = %peer, zxid = %zxid, bytes = sender.bytes, "snapshot sent"),
@@ -63,8 +62,7 @@ pub(crate) async fn send(
 struct Sender {
     call: Call,
     out: PiecesMut,
-    /// `None` for a learner that sends no acknowledgements.
-    window: Option<Window>,
+    window: Window,
     rate_limiter: RateLimiter,
     /// All that was sent.
     bytes: u64,
@@ -96,12 +94,10 @@ impl Sender {
     async fn send_chunk(&mut self, mut rest: Bytes) -> Result<(), TransferError> {
         loop {
             self.wait(|sender, _| if sender.has_room() { Poll::Ready(()) } else { Poll::Pending }).await?;
-            let bytes = self.window.as_ref().map_or(usize::MAX, Window::message_bytes_max).min(rest.len());
+            let bytes = self.window.message_bytes_max().min(rest.len());
             let content = rest.split_to(bytes);
             self.send(&if rest.is_empty() { Part::Chunk(content) } else { Part::Piece(content) })?;
-            if let Some(window) = &mut self.window {
-                window.on_sent(bytes, Instant::now());
-            }
+            self.window.on_sent(bytes, Instant::now());
             if let Some(pause) = self.rate_limiter.pause_after(bytes as u64, Instant::now()) {
                 let mut pause = pin!(tokio::time::sleep(pause));
                 self.wait(|_, cx| pause.as_mut().poll(cx)).await?;
@@ -119,7 +115,7 @@ impl Sender {
     }
 
     fn has_room(&self) -> bool {
-        self.call.unsent().bytes() <= limits::SNAPSHOT_UNSENT_BYTES && self.window.as_ref().is_none_or(Window::has_room)
+        self.call.unsent().bytes() <= limits::SNAPSHOT_UNSENT_BYTES && self.window.has_room()
     }
 
     /// Sends what is queued and takes acknowledgements, until `poll` is ready.
@@ -130,7 +126,7 @@ impl Sender {
         poll_fn(|cx| {
             while let Poll::Ready(message) = self.call.poll_next(cx)? {
                 message.ok_or(CallError::Ended)?;
-                if !self.window.as_mut().is_some_and(|window| window.on_acknowledged(Instant::now())) {
+                if !self.window.on_acknowledged(Instant::now()) {
                     return Poll::Ready(Err(DecodeError::Unexpected.into()));
                 }
             }
@@ -173,7 +169,7 @@ fn read_parts(
         let start = Start {
             header: reader.header().clone(),
             file_bytes: reader.file_bytes(),
-            checksum: Some(checksum),
+            checksum,
             offset: if continues { request.offset } else { 0 },
         };
         // Sending fails once the transfer has ended.

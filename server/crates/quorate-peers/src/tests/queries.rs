@@ -20,18 +20,17 @@ async fn link(first: &TestServer, others: &[(u8, String)]) -> Queries {
 }
 
 #[tokio::test]
-async fn distant_member_answers_and_released_member_is_not_asked() {
+async fn distant_member_answers() {
     let authority = Authority::new();
     let setup = || Setup { tls: Some(tls::files(&authority, "127.0.0.1", &authority)), ..Setup::default() };
     let timing = Timing { keepalive: TIMEOUT, ..Timing::default() };
     let first = TestServer::start_with(1, Setup { timing, ..setup() }).await;
     let distant = TestServer::start_with(2, setup()).await;
-    let released = TestServer::start_with(3, Setup { features: Features::LOG_RECOVERY, ..setup() }).await;
     let answer = |_| Box::pin(async { Some(Bytes::from_static(b"figures")) }) as _;
-    let _answering = [&distant, &released].map(|server| server.peers.queries(Box::new(answer)));
+    let _answering = distant.peers.queries(Box::new(answer));
     let (address, _delay) = distance::proxy(distant.address, 200).await;
-    let queries = link(&first, &[(2, address), (3, released.address.to_string())]).await;
-    let expected = [(ServerId(2), Ok(Bytes::from_static(b"figures"))), (ServerId(3), Err(Unanswered::OlderRelease))];
+    let queries = link(&first, &[(2, address)]).await;
+    let expected = [(ServerId(2), Ok(Bytes::from_static(b"figures")))];
     assert_eq!(queries.ask_all(&QUESTION, TIMEOUT).await, expected);
 }
 
@@ -43,7 +42,7 @@ async fn wait_for_a_silent_member_ends_with_the_timeout_or_with_the_link() {
     let queries = link(&first, &[(2, silent.address.to_string())]).await;
     let timed_out = Unanswered::Failed("no answer within 0.1 s".to_owned());
     assert_eq!(queries.ask_all(&QUESTION, Duration::from_millis(100)).await, [(ServerId(2), Err(timed_out))]);
-    let lose_link = async { first.peers.shared.links.lock()[&silent.id].features.send_replace(None) };
+    let lose_link = async { first.peers.shared.links.lock()[&silent.id].is_up.send_replace(false) };
     let (answers, _) = tokio::join!(biased; queries.ask_all(&QUESTION, TIMEOUT), lose_link);
     assert_eq!(answers, [(ServerId(2), Err(Unanswered::Unlinked))]);
 }

@@ -37,6 +37,22 @@ async fn rejects_wrong_ensemble_and_wrong_server() {
 }
 
 #[tokio::test]
+async fn server_of_a_release_before_the_baseline_is_refused_and_both_learn_why() {
+    let log = CapturedLog::start();
+    let current = TestServer::start(1).await;
+    // What 0.1.6 announces.
+    let features = Features::from_bits_retain(0x3ff_ff7f);
+    let old = TestServer::start_with(2, Setup { features, ..Setup::default() }).await;
+    assert_eq!(refused(&current, 2, old.address).await, HelloRefusal::OldRelease(ServerId(2)));
+    assert_eq!(refused(&old, 1, current.address).await, HelloRefusal::ProtocolVersion(2));
+    let advice = "server 2 runs a release before 0.1.7: upgrade it to 0.1.7 first, or stop all servers";
+    while log.count(advice) == 0 {
+        tokio::time::sleep(Duration::from_millis(1)).await;
+    }
+    assert!(current.sink.inputs.lock().is_empty(), "a rejected caller is not reported");
+}
+
+#[tokio::test]
 async fn call_to_itself_causes_no_warning_but_another_server_with_the_same_id_does() {
     let log = CapturedLog::start();
     let server = TestServer::start(1).await;

@@ -10,7 +10,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use bytes::Bytes;
-use quorate_types::{Code, Error, Features, Member, MembersChange, ServerId, Zxid};
+use quorate_types::{Code, Error, Member, MembersChange, ServerId, Zxid};
 use quorate_zab::Configs;
 
 use super::change::{apply_request, in_progress};
@@ -81,11 +81,11 @@ impl AddressChecks {
         });
         for (server, address) in new_addresses {
             match cx.agreement.zab.connection_with(server) {
-                Some(connection) if cx.agreement.zab.features_of(server).contains(Features::ADDRESS_CHECKS) => {
-                    cx.agreement.send_to_learner(connection, &ToLearner::CheckAddress { number, address });
+                Some(connection) => {
+                    cx.agreement.send_to_learner(connection, &ToLearner::CheckAddress { number, address })
                 }
-                // This server checks its own address, and those of servers that do not know `CheckAddress`.
-                _ => cx.effects.addresses.push(AddressCheck { number, server, address }),
+                // It is this server.
+                None => cx.effects.addresses.push(AddressCheck { number, address }),
             }
         }
         true

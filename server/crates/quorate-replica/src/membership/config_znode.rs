@@ -2,27 +2,15 @@
 //! replicated and can be watched. The leader keeps it up to date. The driver formats the lines, because the replica
 //! does not interpret addresses.
 //!
-//! The last line is `version=` and the znode's own mzxid in hexadecimal, as in ZooKeeper. Leaders of the first release
-//! write the version of the configuration instead. While a server of that release is a member, all leaders do so:
-//! otherwise the znode would change with the leader.
+//! The last line is `version=` and the znode's own mzxid in hexadecimal, as in ZooKeeper.
 
 use alloc::format;
-use alloc::string::String;
 
 use bytes::Bytes;
 use quorate_tree::{CONFIG, Tree};
-use quorate_types::{Features, Members, Path, Precondition, SessionId, Update, WriteOp, Zxid};
+use quorate_types::{Members, Path, Precondition, SessionId, Update, WriteOp, Zxid};
 
 use crate::context::Context;
-
-/// The lines of the members in `/zookeeper/config`, each with its line break.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct MemberLines {
-    /// In the format of this release.
-    pub lines: String,
-    /// In the format of the first release.
-    pub first_release: String,
-}
 
 /// The last update of the znode by this server.
 #[derive(Clone, Copy, Debug, Default)]
@@ -41,9 +29,9 @@ impl ConfigZnode {
         (includes_published || self.version != Some(members.version)).then_some(members)
     }
 
-    /// Writes these lines to the znode if they differ from its content. A standalone server has no lines and leaves the
-    /// znode empty.
-    pub(crate) fn publish(&mut self, lines: Option<&MemberLines>, is_disk_full: bool, cx: &mut Context) {
+    /// Writes these lines, each with its line break, to the znode if they differ from its content. A standalone server
+    /// has no lines and leaves the znode empty.
+    pub(crate) fn publish(&mut self, lines: Option<&str>, is_disk_full: bool, cx: &mut Context) {
         let Some(version) = publishable_members(cx).map(|members| members.version) else { return };
         self.version = Some(version);
         if cx.tree.applied() < self.proposed || is_disk_full {
@@ -51,14 +39,9 @@ impl ConfigZnode {
         }
         let present = content(&cx.tree);
         let mzxid = cx.tree.stat(CONFIG).map_or(Zxid::ZERO, |stat| stat.mzxid);
-        let writes_mzxid = writes_mzxid(present.as_deref().unwrap_or_default(), mzxid, cx);
-        let text = |zxid: Zxid| match lines {
-            None => String::new(),
-            Some(MemberLines { lines, .. }) if writes_mzxid => format!("{lines}version={:x}", zxid.0),
-            Some(MemberLines { first_release, .. }) => format!("{first_release}version={:x}", version.0),
-        };
+        let text = |zxid: Zxid| lines.map(|lines| format!("{lines}version={:x}", zxid.0)).unwrap_or_default();
         // Equal lines may be those of an earlier configuration with the same servers. Then the znode needs a new mzxid.
-        let has_valid_mzxid = mzxid > version || !writes_mzxid || lines.is_none();
+        let has_valid_mzxid = mzxid > version || lines.is_none();
         if has_valid_mzxid && present.as_deref() == Some(text(mzxid).as_bytes()) {
             return;
         }
@@ -92,11 +75,4 @@ pub(crate) fn content(tree: &Tree) -> Option<Bytes> {
 
 fn path() -> Path {
     Path::new(CONFIG).expect("a reserved path is valid")
-}
-
-/// Whether to write the znode's mzxid in the last line: once all members support that, and from then on even while some
-/// members are disconnected.
-fn writes_mzxid(present: &[u8], mzxid: Zxid, cx: &Context) -> bool {
-    let is_written = present.ends_with(format!("version={:x}", mzxid.0).as_bytes());
-    cx.agreement.zab.all_members_support(Features::CONFIG_VERSIONS, is_written)
 }

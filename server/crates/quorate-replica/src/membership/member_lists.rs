@@ -9,7 +9,7 @@
 use alloc::collections::BTreeMap;
 
 use bytes::Bytes;
-use quorate_types::{Features, Member, Members, MembersChange, NewMember, ServerId, Zxid};
+use quorate_types::{Member, Members, MembersChange, NewMember, ServerId, Zxid};
 use quorate_zab::Configs;
 
 use crate::context::Context;
@@ -35,12 +35,9 @@ impl MemberLists {
         self.next_try_ms = 0;
     }
 
-    /// Sends this server's list to the leader, if the leader supports lists.
+    /// Sends this server's list to the leader.
     pub(super) fn send(&self, cx: &mut Context) {
-        let is_supported = cx.agreement.zab.features_of(cx.agreement.leader()).contains(Features::MEMBER_LISTS);
-        if let Some(list) = self.own.clone()
-            && is_supported
-        {
+        if let Some(list) = self.own.clone() {
             cx.agreement.send_to_leader(&ToLeader::MemberList(list));
         }
     }

@@ -7,20 +7,19 @@ mod budgets;
 mod config_znode;
 mod lost_answers;
 mod member_lists;
-mod protection;
+mod previous_release;
 mod quotas;
 mod restores;
 mod sessions;
 mod snapshot_pressure;
 mod takeovers;
-mod tenants;
 mod write_limits;
 
 use alloc::borrow::ToOwned;
 use alloc::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use quorate_tree::Tree;
+use quorate_tree::{Pending, Tree};
 use quorate_types::{
     Caller, ClusterId, CreateMode, Ensemble, Features, LeaderOp, MemberRole, MemberState, NewMember, Now, Op, Path,
     Reconfigure, Update, WriteOp,
@@ -69,8 +68,8 @@ struct World {
     last_connection: u64,
     /// Servers that neither send nor receive. [`World::disconnect`] also reports this to all servers.
     disconnected: BTreeSet<ServerId>,
-    /// The features of servers that do not support all of them.
-    reduced_features: BTreeMap<ServerId, Features>,
+    /// The features of the servers that do not announce [`Features::ALL`].
+    announced: BTreeMap<ServerId, Features>,
     /// Addresses at which no server can listen.
     used_addresses: BTreeSet<Bytes>,
     /// The address checks, each with the server that has made it.
@@ -94,7 +93,7 @@ impl World {
             connections: BTreeMap::new(),
             last_connection: 0,
             disconnected: BTreeSet::new(),
-            reduced_features: BTreeMap::new(),
+            announced: BTreeMap::new(),
             used_addresses: BTreeSet::new(),
             checked: Vec::new(),
             in_transit: VecDeque::new(),
@@ -202,7 +201,7 @@ impl World {
         let has_effects = synced.is_some() || !out.peers.is_empty() || !out.addresses.is_empty();
         for check in out.addresses {
             let refusal = self.used_addresses.contains(&check.address).then(|| "cannot listen there".to_owned());
-            self.step(id, Input::AddressChecked { number: check.number, server: check.server, refusal });
+            self.step(id, Input::AddressChecked { number: check.number, refusal });
             self.checked.push((id, check));
         }
         self.snapshot_ops.extend(out.snapshot.drain(..).map(|op| (id, op)));
@@ -232,7 +231,7 @@ impl World {
                 self.last_connection += 1;
                 let connection = ConnectionId(self.last_connection);
                 self.connections.insert(connection, (from, to));
-                let features = |peer: ServerId| self.reduced_features.get(&peer).copied().unwrap_or(Features::ALL);
+                let features = |peer: ServerId| self.announced.get(&peer).copied().unwrap_or(Features::ALL);
                 let connected =
                     |peer, origin| ZabInput::Connected { connection, peer, origin, features: features(peer) };
                 let both = [(from, connected(to, Origin::Dialed)), (to, connected(from, Origin::Accepted))];
@@ -253,6 +252,21 @@ impl World {
             PeerOutput::Notify { .. } | PeerOutput::MembersChanged(_) => {}
             other => panic!("{other:?}"),
         }
+    }
+
+    /// Changes how a server decides writes, as its settings would.
+    fn configure_pending(&mut self, server: ServerId, change: impl FnOnce(Pending) -> Pending) {
+        let pending = &mut self.servers.get_mut(&server).unwrap().replica.cx.pending;
+        *pending = change(core::mem::replace(pending, Pending::new(0)));
+    }
+
+    /// Transfers the leadership, unless this server has it.
+    fn let_lead(&mut self, target: ServerId) {
+        if self.leader() != target {
+            self.request(target, LeaderOp::TransferLeadership { target: Some(target) });
+            self.advance(500);
+        }
+        assert_eq!(self.leader(), target);
     }
 
     /// The server that this connection connects with `server`.
@@ -357,12 +371,12 @@ fn any_server_returns_the_members_known_to_the_leader() {
 }
 
 #[test]
-fn low_disks_are_listed_for_the_servers_that_can_read_that() {
-    let mut world = tenants::world_where_two_lacks(Features::LOW_DISKS, ONE);
+fn low_disks_are_listed_at_every_server() {
+    let mut world = World::new(&[]);
     world.step(THREE, Input::Disk(DiskInput::Space(SpaceLevel::Short)));
     world.settle();
     let listed = [ONE, TWO, THREE].map(|server| world.members(server).unwrap().low_disks);
-    assert_eq!(listed, [&[THREE][..], &[], &[THREE]]);
+    assert_eq!(listed, [[THREE]; 3]);
 }
 
 #[test]

@@ -5,7 +5,7 @@
 
 use alloc::collections::BTreeMap;
 
-use quorate_types::{Features, ServerId, Zxid};
+use quorate_types::{ServerId, Zxid};
 use quorate_zab::ConnectionId;
 
 use super::checksum::{Checksum, Checksums};
@@ -32,9 +32,7 @@ impl ChecksumVote {
         let zab = &cx.agreement.zab;
         let mut learners = BTreeMap::new();
         for server in zab.members().into_keys().chain([requester]) {
-            if zab.features_of(server).contains(Features::CHECKSUM_VOTES)
-                && let Some(connection) = zab.connection_with(server)
-            {
+            if let Some(connection) = zab.connection_with(server) {
                 learners.insert(server, connection);
             }
         }

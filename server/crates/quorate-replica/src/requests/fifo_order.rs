@@ -26,7 +26,7 @@
 
 use alloc::format;
 
-use quorate_types::{Code, Error, Features, LocalOp, Op, OutboxId, Request, Tag};
+use quorate_types::{Code, Error, LocalOp, Op, OutboxId, Request, Tag};
 
 use crate::agreement::Serving;
 use crate::pipeline::Lane;
@@ -81,7 +81,7 @@ impl Replica {
         }
         let Some(first_bytes) = self.estimate_first_reply(outbox, lane) else { return false };
         lane.pending_reads.admits_write(first_bytes, self.reservations.spare_bytes)
-            && (lane.pending_reads.is_empty() || self.has_ordered_answers())
+            && (lane.pending_reads.is_empty() || self.cx.agreement.serving() != Serving::No)
     }
 
     /// The expected size of the reply to a client's oldest request, if that is a read which has begun, and otherwise 0.
@@ -93,17 +93,6 @@ impl Replica {
             return None;
         }
         lane.pending_reads.estimate(&first.request.op, &self.cx.tree)
-    }
-
-    /// Whether the leader sends its refusal of a write before it commits any later write. Leaders of earlier releases
-    /// do not. With them, a read could still be waiting behind a refused write when the client's next write is applied,
-    /// and would then see it.
-    pub(crate) fn has_ordered_answers(&self) -> bool {
-        match self.cx.agreement.serving() {
-            Serving::No => false,
-            Serving::Leading(_) => true,
-            Serving::Following(leader) => self.cx.agreement.zab.features_of(leader).contains(Features::ORDERED_ANSWERS),
-        }
     }
 
     /// Whether a read can be answered from the state just before any write that begins now. It cannot if it asks for a

@@ -13,8 +13,7 @@ use alloc::vec::Vec;
 use quorate_tree::{GradualMap, Session, Tree};
 use quorate_types::limits::{LISTED_EPHEMERALS_MAX, PAGE_BYTES_MAX, SESSIONS_PAGE_MAX};
 use quorate_types::{
-    Caller, ClientStream, Features, ListedSession, Origin, SessionClient, SessionId, SessionPage, SessionQuery,
-    TenantId,
+    Caller, ClientStream, ListedSession, Origin, SessionClient, SessionId, SessionPage, SessionQuery, TenantId,
 };
 use quorate_zab::ConnectionId;
 
@@ -65,8 +64,6 @@ impl KnownClient {
             (Source::Request(origin, _), ClientStream::Open) if origin.api != "zookeeper" && !table.is_attached(id) => {
                 ClientStream::Absent
             }
-            // A learner of an earlier release does not say so.
-            (Source::Report(_), ClientStream::Open) if self.client.api == "http" => ClientStream::Absent,
             (_, stream) => stream,
         }
     }
@@ -164,17 +161,14 @@ impl Directory {
 
     /// On a learner: reports new clients to the leader.
     pub(super) fn report(&mut self, table: &SessionTable, cx: &mut Context) {
-        if self.unreported.is_empty() || !follows_leader_with_lists(cx) {
+        if self.unreported.is_empty() || !cx.agreement.is_following() {
             return;
         }
-        let knows_absent = cx.agreement.zab.features_of(cx.agreement.leader()).contains(Features::EVENTS);
         let report = |session| {
             let known = self.clients.get_mut(&session)?;
             let mut client = known.client.clone();
-            if knows_absent {
-                client.stream = known.stream(session, table);
-                known.is_reported_streamless = client.stream == ClientStream::Absent;
-            }
+            client.stream = known.stream(session, table);
+            known.is_reported_streamless = client.stream == ClientStream::Absent;
             Some(ClientReport { session, idle_ms: cx.now_ms().saturating_sub_signed(known.seen_ms), client })
         };
         let sessions = core::iter::from_fn(|| self.unreported.pop_first()).take(REPORTED_MAX);
@@ -279,11 +273,6 @@ impl Directory {
     pub(super) fn has_ended_sessions(&self, tree: &Tree) -> bool {
         self.opened_ms.keys().chain(self.clients.keys()).chain(&self.unreported).any(|id| tree.session(*id).is_none())
     }
-}
-
-/// Whether this server follows a leader that accepts reports of clients, and requests for the list.
-pub(super) fn follows_leader_with_lists(cx: &Context) -> bool {
-    cx.agreement.is_following() && cx.agreement.zab.features_of(cx.agreement.leader()).contains(Features::SESSION_LISTS)
 }
 
 fn session_count(tenant: TenantId, tree: &Tree) -> u64 {

@@ -7,9 +7,7 @@
 //! the greatest grant of a session counts. An outbox with a lesser grant belongs to a connection that the client has
 //! left (`org.apache.zookeeper.server.quorum.LearnerHandler` revalidates sessions for the same reason).
 
-use quorate_types::{
-    Code, Error, Features, LocalOp, OutboxId, Reply, Request, Response, ServerId, SessionId, Tag, Zxid,
-};
+use quorate_types::{Code, Error, LocalOp, OutboxId, Reply, Request, Response, ServerId, SessionId, Tag, Zxid};
 use quorate_zab::ConnectionId;
 
 use super::table::{Grant, SessionOwner};
@@ -65,9 +63,7 @@ impl Sessions {
             Serving::Following(_) => {
                 cx.forwarded.insert((outbox, tag), 0);
                 // The client counts the timeout of its session from this request, as from a keep-alive.
-                if cx.tree.session(session).is_some_and(|session| sustains(&session, &request.caller))
-                    || !cx.agreement.zab.features_of(cx.agreement.leader()).contains(Features::EXTENDING_CLAIMS)
-                {
+                if cx.tree.session(session).is_some_and(|session| sustains(&session, &request.caller)) {
                     cx.agreement.send_to_leader(&ToLeader::Touched(alloc::vec![session]));
                 }
                 cx.agreement.send_to_leader(&ToLeader::Claim { outbox, tag, session });

@@ -94,8 +94,8 @@ pub(crate) fn step(item: PeerItem, replica: &mut Replica, disk: &Disk, now: Now)
     match item {
         PeerItem::Input(input) => replica.step(Input::Peer(input), now),
         PeerItem::FasterLinks(servers) => replica.step(Input::FasterLinks(servers), now),
-        PeerItem::AddressChecked { number, server, refusal } => {
-            replica.step(Input::AddressChecked { number, server, refusal }, now);
+        PeerItem::AddressChecked { number, refusal } => {
+            replica.step(Input::AddressChecked { number, refusal }, now);
         }
         PeerItem::Received(connection, received) => {
             let Received { snapshot, permit } = *received;

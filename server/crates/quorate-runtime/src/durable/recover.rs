@@ -107,7 +107,7 @@ pub fn recover<D: Disk>(
             tree => break (tree?, base),
         }
     };
-    let Storage { mut log, meta, mut snapshots } = storage;
+    let Storage { log, meta, mut snapshots } = storage;
     let ages = snapshots.read_ages().map_err(OpenError::Io)?.and_then(|ages| TxnAges::decode(&ages));
     tree.resume_ages(ages.unwrap_or_default());
     if found.meta.accepted_epoch < found.last.zxid.epoch() {
@@ -141,7 +141,6 @@ pub fn recover<D: Disk>(
             {
                 // The hint came from memory, whereas the snapshot and the records have checksums.
                 tracing::warn!(%zxid, "the last run had another state than its files, which count. Check the memory");
-                log.withdraw_digest().or_else(|error| if error.is_fatal() { Err(error) } else { Ok(()) })?;
             }
         }
         progress(after, found.last.zxid);

@@ -225,10 +225,7 @@ impl Omitted {
 
 /// Whether the owner may have closed the session itself.
 pub(super) fn may_be_orderly(cause: &EndCause) -> bool {
-    matches!(
-        cause,
-        EndCause::ClosedByOwner | EndCause::ClosedAtOlderServer | EndCause::EndedByZookeeper | EndCause::Unknown
-    )
+    matches!(cause, EndCause::ClosedByOwner | EndCause::EndedByZookeeper | EndCause::Unknown)
 }
 
 fn is_waiter(ephemeral: &Ephemeral) -> bool {

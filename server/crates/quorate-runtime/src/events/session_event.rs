@@ -109,9 +109,6 @@ fn predicate(session: &EndedSession) -> String {
     match &session.cause {
         EndCause::ClosedByOwner => "was closed by its owner".to_owned(),
         EndCause::EndedByOperator(operator) => format!("was ended by {}", describe_operator(operator)),
-        EndCause::ClosedAtOlderServer => {
-            "was closed by its owner or an operator, at a server of an older release".to_owned()
-        }
         EndCause::ExpiredDisconnected => expired("its connection had closed"),
         EndCause::ExpiredSilent => expired("its connection was open, but silent"),
         EndCause::ExpiredUnrenewed => expired("its client, which keeps no stream open, sent no keep-alive"),

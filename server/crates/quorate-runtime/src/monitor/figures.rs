@@ -160,7 +160,7 @@ fn recoveries(me: ServerId, status: &Status) -> Vec<v1::Recovery> {
         recovered_id: me.0.into(),
         old_id: old.server.0.into(),
         zxid: old.zxid.0,
-        old_can_wait: old.can_wait,
+        old_can_wait: true,
     });
     as_old.into_iter().chain(as_recovered).collect()
 }

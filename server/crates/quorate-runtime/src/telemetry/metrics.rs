@@ -23,6 +23,7 @@ use prometheus_client::registry::{Registry, Unit};
 use quorate_net::connections::listener::ConnectionCounts;
 use quorate_net::internal_errors;
 use quorate_net::panics::PanicCount;
+use quorate_net::text_format::TextFormat;
 use quorate_net::tls::FileStatuses;
 use quorate_sync::Mutex;
 use quorate_types::{Code, Op, Response, Status};
@@ -36,7 +37,7 @@ use self::state::StateGauges;
 use self::tenants::TenantMetrics;
 use self::volume::VolumeMetrics;
 use crate::telemetry::operations::{Access, OPS, access_of, op_index};
-use crate::telemetry::process::{self, TextFormat};
+use crate::telemetry::process;
 use crate::telemetry::summary::{Summaries, Summary};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -319,9 +320,13 @@ impl Metrics {
         register(&mut self.registry.lock());
     }
 
-    /// Encodes all metrics in the OpenMetrics text format. Without a status, the gauges of the state keep their last
-    /// values.
-    pub fn encode(&self, status: Option<&Status>, queues: Queues, text: &mut String) -> std::fmt::Result {
+    /// Encodes all metrics. Without a status, the gauges of the state keep their last values.
+    pub fn encode(
+        &self,
+        status: Option<&Status>,
+        queues: Queues,
+        format: TextFormat,
+    ) -> Result<String, std::fmt::Error> {
         if let Some(status) = status {
             self.state.set_status(status);
         }
@@ -329,11 +334,13 @@ impl Metrics {
         self.state.set_time();
         // The replica returns no `INTERNAL`. The APIs do, in place of a reply that they cannot use.
         self.replies[Code::Internal as usize].inner().store(internal_errors::count(), Ordering::Relaxed);
+        let mut text = String::with_capacity(16 * 1024);
         if let Some(usage) = process::usage() {
             self.state.set_usage(&usage);
-            text.push_str(&usage.standard_metrics(TextFormat::OpenMetrics));
+            text.push_str(&usage.standard_metrics(format));
         }
-        prometheus_client::encoding::text::encode(text, &self.registry.lock())
+        format.encode(&self.registry.lock(), &mut text)?;
+        Ok(text)
     }
 }
 
@@ -376,9 +383,8 @@ mod tests {
         let mut sizes = Summary::default();
         [100, 150, 50].into_iter().for_each(|bytes| sizes.add(bytes));
         metrics.observe_log_batch(&sizes, 50, Duration::from_millis(1));
-        let mut text = String::new();
         let status = Status { znodes: 42, serving: true, ..Status::default() };
-        metrics.encode(Some(&status), Queues::default(), &mut text).unwrap();
+        let text = metrics.encode(Some(&status), Queues::default(), TextFormat::OpenMetrics).unwrap();
         for line in [
             "quorate_requests_total{op=\"get\"} 1",
             "quorate_requests_total{op=\"status\"} 0",
@@ -415,11 +421,7 @@ mod tests {
     #[test]
     fn caller_metrics_are_registered_on_first_use() {
         let metrics = Metrics::new();
-        let encoded = || {
-            let mut text = String::new();
-            metrics.encode(None, Queues::default(), &mut text).unwrap();
-            text
-        };
+        let encoded = || metrics.encode(None, Queues::default(), TextFormat::OpenMetrics).unwrap();
         assert!(!encoded().contains("quorate_caller"));
         metrics.callers().count_call(Proof::Certificate);
         metrics.callers().stream_opened(Proof::Token);
@@ -440,10 +442,8 @@ mod tests {
         let metrics = Metrics::new();
         let status = Status { znodes: 42, serving: true, ..Status::default() };
         let queues = Queues { inbox_operations: 7, ..Queues::default() };
-        let mut text = String::new();
-        metrics.encode(Some(&status), Queues::default(), &mut text).unwrap();
-        text.clear();
-        metrics.encode(None, queues, &mut text).unwrap();
+        metrics.encode(Some(&status), Queues::default(), TextFormat::OpenMetrics).unwrap();
+        let text = metrics.encode(None, queues, TextFormat::OpenMetrics).unwrap();
         for line in ["quorate_znodes 42", "quorate_serving 1", "quorate_inbox_operations 7"] {
             assert!(text.lines().any(|found| found == line), "{line} is missing in\n{text}");
         }

@@ -2,16 +2,10 @@
 
 use std::sync::LazyLock;
 
+use quorate_net::text_format::TextFormat;
+
 /// Ticks of a second in `/proc/self/stat`, on Linux always 100.
 const TICKS_PER_SECOND: f64 = 100.0;
-
-/// Text format of metrics.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TextFormat {
-    OpenMetrics,
-    /// The older format of Prometheus.
-    Prometheus,
-}
 
 #[derive(Clone, Copy, Debug)]
 pub struct Usage {

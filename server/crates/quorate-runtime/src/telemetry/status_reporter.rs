@@ -181,6 +181,8 @@ impl RoleState {
 
 #[cfg(test)]
 mod tests {
+    use quorate_net::text_format::TextFormat;
+
     use super::*;
     use std::time::Duration;
 
@@ -196,8 +198,7 @@ mod tests {
             let soft = QuotaLimits { znodes: Some(5), bytes: None };
             let quota = Quota { soft, usage: Usage { znodes, bytes: 9 }, ..Quota::default() };
             status_reporter.update_quotas([("/a", &quota), ("/b", &Quota::default())].into_iter());
-            let mut text = String::new();
-            metrics.encode(None, Queues::default(), &mut text).unwrap();
+            let text = metrics.encode(None, Queues::default(), TextFormat::OpenMetrics).unwrap();
             assert!(text.lines().any(|line| line == format!("quorate_quotas_exceeded {expected}")), "{text}");
         };
         check(5, 0);
@@ -261,8 +262,7 @@ mod tests {
         update(Role::Leading, true, 9, 5);
         update(Role::Looking, false, 7, 7);
         update(Role::Following, true, 7, 7);
-        let mut text = String::new();
-        metrics.encode(None, Queues::default(), &mut text).unwrap();
+        let text = metrics.encode(None, Queues::default(), TextFormat::OpenMetrics).unwrap();
         for line in [
             "quorate_elections_total 2",
             "quorate_terms_led_total 1",

@@ -285,13 +285,12 @@ fn snapshot_without_its_digest_is_skipped_if_the_log_replaces_it() {
 }
 
 #[test]
-fn wrong_digest_in_the_log_is_withdrawn() {
+fn wrong_digest_in_the_log_does_not_keep_a_server_down() {
     let mut server = sample(1);
     server.send_create("/last", 20);
     server.replica.effects_mut().hints.digest ^= 1;
     server.work_on_log();
     let disk = server.disk.crash(Crash::Power);
     assert_ne!(open(&disk).unwrap().found.digest.0, Zxid::ZERO);
-    let next = Server::start(disk.crash(Crash::Power)).unwrap();
-    assert_eq!((next.digest(), next.found.digest.0), (server.digest(), Zxid::ZERO));
+    assert_eq!(Server::start(disk.crash(Crash::Power)).unwrap().digest(), server.digest());
 }

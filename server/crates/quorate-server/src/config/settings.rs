@@ -247,8 +247,7 @@ pub struct Settings {
     #[arg(long, env = "QUORATE_HISTORY_BYTES", value_name = "SIZE")]
     pub history_bytes: Option<Size>,
 
-    /// Record who has made each txn; set the same value on all servers. Releases up to 0.1.5 cannot read such a log
-    /// [default: false]
+    /// Record who has made each txn; set the same value on all servers [default: false]
     #[arg(long, env = "QUORATE_RECORD_AUTHORS", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
     pub record_authors: Option<bool>,
 

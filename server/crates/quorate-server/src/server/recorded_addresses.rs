@@ -20,8 +20,7 @@ use tokio::sync::watch;
 /// Name of the record in the data directory.
 const FILE: &str = layout::PEER_ADDRESSES;
 
-/// The key of the remembered features. It is among the addresses because earlier releases write those anew at each
-/// start. So a return to such a release erases the features: the other members may have gone back, too.
+/// The key of the remembered features. It stands among the addresses.
 const FEATURES: &str = "features";
 
 /// Content of the record.

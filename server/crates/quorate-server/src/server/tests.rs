@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_fixtures::authority::{Authority, CertificateFiles};
+use quorate_net::text_format::TextFormat;
 use quorate_replica::{Delivery, Order, WatchItem};
 use quorate_runtime::inbox::{Answer, DeliveryReceiver};
 use quorate_types::{
@@ -174,8 +175,7 @@ async fn pipelined_requests_need_few_syncs() {
             _ => assert_eq!(data_of(&response), (tag / 2).to_string()),
         }
     }
-    let mut text = String::new();
-    server.handles().metrics.encode(None, server.handles().inbox.queues(), &mut text).unwrap();
+    let text = server.handles().metrics.encode(None, server.handles().inbox.queues(), TextFormat::OpenMetrics).unwrap();
     let syncs = text.lines().find_map(|line| line.strip_prefix("quorate_log_batch_records_count "));
     assert!(syncs.is_some_and(|syncs| syncs.parse::<u64>().unwrap() < COUNT / 4), "{syncs:?}");
     server.stop().await;

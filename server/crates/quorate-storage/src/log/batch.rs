@@ -126,7 +126,7 @@ const FRAME_BYTES_UNCOPIED: usize = 4096;
 /// The size of the buffer that is kept between two batches, enough for an ordinary batch.
 const SCRATCH_BYTES_KEPT: usize = 1024 * 1024;
 
-/// Maximum total length of frames that are combined in one batch. The first release rejects a longer batch.
+/// Maximum total length of frames that are combined in one batch.
 const COMBINED_BYTES_MAX: usize = 2 * (frame::HEADER_BYTES + limits::TXN_BYTES_MAX);
 
 /// For a batch that is written without the header of its segment, because the header was written before or follows.

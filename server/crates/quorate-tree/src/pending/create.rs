@@ -78,7 +78,7 @@ impl Preparation<'_> {
             unreachable!("the create has added its operation");
         };
         let next = if is_numbered { sequence_number(path).map_or(0, |number| number + 1) } else { 0 };
-        // Earlier releases can read the txn unless a counter is raised.
+        // Unless a counter is raised, this is an ordinary create.
         *copied_creations = (is_emptied || next > *parent_creations).then_some(is_emptied.into());
         *parent_creations = next.max(*parent_creations);
         let path = path.clone();

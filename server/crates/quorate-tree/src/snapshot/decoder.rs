@@ -3,10 +3,7 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use quorate_types::limits::{
-    ACL_ENTRIES_MAX, DATA_BYTES_MAX, HIGHEST_DATA_BYTES, HIGHEST_PATH_BYTES, PATH_BYTES_MAX, PATH_COMPONENTS_MAX,
-    STORED_RESULTS_MAX,
-};
+use quorate_types::limits::{HIGHEST_DATA_BYTES, HIGHEST_PATH_BYTES, PATH_COMPONENTS_MAX, STORED_RESULTS_MAX};
 use quorate_types::{NodeKind, Zxid};
 
 use super::SnapshotError;
@@ -38,8 +35,6 @@ pub struct SnapshotDecoder {
     path_bytes_max: usize,
     /// Number of names in the deepest path so far.
     depth_max: usize,
-    /// See [`SnapshotDecoder::exceeds_first_release`].
-    exceeds_first_release: bool,
     /// Beginning of an incomplete record.
     partial_record: Vec<u8>,
 }
@@ -67,7 +62,6 @@ impl SnapshotDecoder {
             path: String::new(),
             path_bytes_max: 0,
             depth_max: 0,
-            exceeds_first_release: false,
             partial_record: Vec::new(),
         }
     }
@@ -156,19 +150,9 @@ impl SnapshotDecoder {
         self.depth_max
     }
 
-    /// Whether a record exceeds the limits of the first release, whose servers cannot read the snapshot then.
-    pub(crate) fn exceeds_first_release(&self) -> bool {
-        self.exceeds_first_release
-    }
-
     /// The digest of the state decoded so far.
     pub(crate) fn digest(&self) -> u128 {
         self.tree.digest()
-    }
-
-    /// Whether the snapshot contains a timeline, which servers of the first release cannot read.
-    pub(crate) fn has_timeline(&self) -> bool {
-        self.tree.timeline.is_some()
     }
 
     /// Whether the state decoded so far contains the znode.
@@ -179,7 +163,6 @@ impl SnapshotDecoder {
     /// Decodes all complete records, and returns the rest.
     fn decode_records<'a>(&mut self, mut bytes: &'a [u8]) -> Result<&'a [u8], SnapshotError> {
         while let Some((kind, fields)) = record::take(&mut bytes)? {
-            self.exceeds_first_release |= fields.0.len() > record::FIRST_RELEASE_BODY_BYTES_MAX;
             self.decode_record(kind, fields)?;
         }
         Ok(bytes)
@@ -207,7 +190,6 @@ impl SnapshotDecoder {
             Kind::Result => self.decode_result(&mut fields)?,
             Kind::Acl => {
                 let acl = record::read_acl(&mut fields)?;
-                self.exceeds_first_release |= acl.restricted().is_some_and(|entries| entries.len() > ACL_ENTRIES_MAX);
                 self.acls.push(self.tree.acls.acquire(&acl));
             }
             Kind::Znode => self.decode_znode(&ZnodeRecord::read(&mut fields)?)?,
@@ -289,7 +271,6 @@ impl SnapshotDecoder {
         if self.path.len() > HIGHEST_PATH_BYTES || depth > PATH_COMPONENTS_MAX || data_len > HIGHEST_DATA_BYTES {
             return Err(SnapshotError::Invalid("path or data exceeds the maximum length"));
         }
-        self.exceeds_first_release |= self.path.len() > PATH_BYTES_MAX || data_len > DATA_BYTES_MAX;
         self.path_bytes_max = self.path_bytes_max.max(self.path.len());
         self.depth_max = self.depth_max.max(depth);
         let id = self.insert(record, parent, name)?;

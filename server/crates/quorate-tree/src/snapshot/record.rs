@@ -21,9 +21,6 @@ pub(super) const TIMELINE_BYTES: usize = 2 * 8;
 /// Maximum length of a body. Enough for the stored reply to the largest multi that fits into a txn.
 pub(super) const BODY_BYTES_MAX: usize = 2 * limits::HIGHEST_TXN_BYTES;
 
-/// [`BODY_BYTES_MAX`] in the first release.
-pub(super) const FIRST_RELEASE_BODY_BYTES_MAX: usize = 2 * limits::TXN_BYTES_MAX;
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub(super) enum Kind {

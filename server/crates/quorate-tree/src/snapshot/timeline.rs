@@ -8,7 +8,7 @@ use crate::timeline;
 /// Removes the timeline from a snapshot. `beginning` has at least the first 100 bytes of the stream. Returns
 /// `beginning` without the timeline, and the amount by which this decreases the digest of the state.
 ///
-/// A restored state gets a new timeline, and programs of the first release cannot read the timeline in a backup.
+/// A restored state gets a new timeline.
 #[must_use]
 pub fn strip_timeline(beginning: Bytes) -> (Bytes, u128) {
     let start = HEAD_BYTES + Header::BYTES;

@@ -75,7 +75,7 @@ impl RecordData {
 
 /// How far a leader has extended the revocations beside this znode: see [`super::revocations`].
 ///
-/// The text has no space, so that earlier releases do not take it for a revocation.
+/// The text has no space, unlike that of a revocation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Checkpoint {
     /// The number that this znode would have if it were sequential.

@@ -2,7 +2,7 @@
 //!
 //! **The problem.** A revocation is a TTL znode that lasts 8 days, and so outlasts every token of up to 7. A *long-lived*
 //! token is valid for up to a year. A leader that accepts such tokens therefore *extends* each revocation: it replaces
-//! the znode by one that lasts a year. But an earlier release extends nothing. After a rollback it can record a
+//! the znode by one that lasts a year. But any other leader extends nothing. It can record a
 //! revocation, and forget it 8 days later.
 //!
 //! **The mechanism** is gap detection by sequence numbers. Revocations are sequential znodes, and a [`Checkpoint`]

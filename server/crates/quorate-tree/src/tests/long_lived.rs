@@ -1,4 +1,4 @@
-//! Tests of revocations for long-lived tokens. A leader that does not call `extend` behaves as an earlier release.
+//! Tests of revocations for long-lived tokens. A leader that does not call `extend` allows no such tokens.
 
 use alloc::format;
 use alloc::string::String;

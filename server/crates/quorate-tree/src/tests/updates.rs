@@ -147,15 +147,3 @@ fn timestamps_follow_a_corrected_wall_clock() {
     // The clocks of two leaders may differ slightly.
     assert_eq!((set_at(6_000 - CLOCK_SKEW_MAX_MS), set_at(5_999 - CLOCK_SKEW_MAX_MS)), (6_000, 4_999));
 }
-
-#[test]
-fn timestamps_never_decrease_for_servers_of_the_first_release() {
-    let mut ensemble = setup();
-    ensemble.pending.keep_times_ascending(true);
-    ensemble.wall_ms = 50_000;
-    assert_eq!(ensemble.must(set("/a", "x")).unwrap().mtime_ms, 50_000);
-    ensemble.wall_ms = 10;
-    assert_eq!(ensemble.must(set("/a", "x")).unwrap().mtime_ms, 50_000);
-    ensemble.pending.clear();
-    assert_eq!(ensemble.must(set("/a", "x")).unwrap().mtime_ms, 50_000);
-}

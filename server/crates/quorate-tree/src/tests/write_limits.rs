@@ -1,4 +1,4 @@
-//! Limits of writes: those of the first release, until the leader sets higher ones.
+//! Limits of writes: the default ones, until the leader sets higher ones.
 
 use alloc::format;
 use alloc::string::String;
@@ -12,7 +12,7 @@ use quorate_types::{AclEntry, Code, CreateMode, Path, Perms, Precondition, Reply
 use super::fixture::*;
 use crate::{SnapshotDecoder, SnapshotEncoder};
 
-/// Writes that each exceed one limit of the first release, and the resulting errors.
+/// Writes that each exceed one default limit, and the resulting errors.
 fn large_writes() -> [(Update, Code); 4] {
     let create = |path: String, bytes, acl| {
         let path = Path::new_long(path).unwrap();
@@ -35,37 +35,34 @@ fn higher_limits_apply_once_they_are_set() {
     for (write, expected) in large_writes() {
         assert_eq!(code(ensemble.run(&write)), Some(expected));
     }
-    ensemble.pending.set_limits(WriteLimits::for_messages(4 << 20));
+    ensemble.pending = ensemble.pending.with_limits(WriteLimits::for_messages(4 << 20));
     for (write, _) in large_writes() {
         assert_eq!(code(ensemble.run(&write)), None);
     }
 }
 
 #[test]
-fn snapshots_show_whether_they_exceed_the_first_release() {
+fn snapshots_hold_znodes_above_the_default_limits() {
     for (write, _) in large_writes().into_iter().take(3) {
         let mut ensemble = TestEnsemble::new();
-        ensemble.pending.set_limits(WriteLimits::for_messages(4 << 20));
-        for exceeds in [false, true] {
-            let tree = &mut ensemble.leader;
-            let mut encoder = SnapshotEncoder::new(tree);
-            let mut decoder = SnapshotDecoder::new(1);
-            while let Some(chunk) = encoder.next_chunk(tree, usize::MAX) {
-                decoder.push(&chunk).unwrap();
-            }
-            encoder.close(tree);
-            assert_eq!(decoder.exceeds_first_release(), exceeds);
-            assert_eq!(decoder.finish().unwrap().digest(), tree.digest());
-            // The second write fails, because the znode exists.
-            let _ = ensemble.run(&write);
+        ensemble.pending = ensemble.pending.with_limits(WriteLimits::for_messages(4 << 20));
+        ensemble.run(&write).unwrap();
+        let tree = &mut ensemble.leader;
+        let mut encoder = SnapshotEncoder::new(tree);
+        let mut decoder = SnapshotDecoder::new(1);
+        while let Some(chunk) = encoder.next_chunk(tree, usize::MAX) {
+            decoder.push(&chunk).unwrap();
         }
+        encoder.close(tree);
+        assert_eq!(decoder.finish().unwrap().digest(), tree.digest());
     }
 }
 
 #[test]
 fn session_timeouts_above_the_default_maximum_are_granted() {
     let mut ensemble = TestEnsemble::new();
-    ensemble.pending.set_limits(WriteLimits { session_timeout_ms: 3_600_000, ..WriteLimits::FIRST_RELEASE });
+    ensemble.pending =
+        ensemble.pending.with_limits(WriteLimits { session_timeout_ms: 3_600_000, ..WriteLimits::default() });
     let reply = ensemble.run(&Update::OpenSession { timeout_ms: u32::MAX, secret: SessionSecret::default() });
     assert!(matches!(reply, Ok(Reply::Session { timeout_ms: 3_600_000, .. })), "{reply:?}");
 }

@@ -423,7 +423,7 @@ pub(crate) mod tests {
         let source = Source { announces_addresses: true, ..source };
         let relays = Relays { server: ServerId(2), connections: 5, encrypted: 1 };
         let switch = Switch { is_forced: true, stopped: vec![ServerId(3)], abort_after_ms: 9, ..Switch::default() };
-        for mut request in [
+        for request in [
             TakeoverRequest::Status,
             TakeoverRequest::Switch(switch),
             TakeoverRequest::Back,
@@ -443,10 +443,6 @@ pub(crate) mod tests {
             }),
         ] {
             check(&request, put_request, read_request);
-            request.remove_checks();
-            let mut out = Vec::new();
-            put_request(&mut out, &request);
-            assert!(out[0] <= RELAYS, "released leaders cannot decode {request:?}");
         }
         let compared = Some(Comparison { zxid: Zxid(4), is_equal: true, needs_ascii: false });
         let relaying = [ServerId(1), ServerId(2)].into();

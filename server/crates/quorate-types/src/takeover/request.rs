@@ -36,15 +36,6 @@ impl TakeoverRequest {
     pub fn is_command(&self) -> bool {
         matches!(self, TakeoverRequest::Switch(_) | TakeoverRequest::Back | TakeoverRequest::End { .. })
     }
-
-    /// Removes what a leader without [`crate::Features::TAKEOVER_CHECKS`] cannot decode. It makes no such checks.
-    pub fn remove_checks(&mut self) {
-        match self {
-            TakeoverRequest::End { is_forced } => *is_forced = false,
-            TakeoverRequest::Relays(report) => report.findings = Findings::default(),
-            _ => {}
-        }
-    }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

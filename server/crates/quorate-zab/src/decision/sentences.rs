@@ -51,7 +51,6 @@ impl Display for LeaveCause {
             LeaveCause::BadRecord { after } => write!(f, "the txn after zxid {after} arrived damaged"),
             LeaveCause::SnapshotNotReceived => f.write_str("its snapshot could not be received or stored"),
             LeaveCause::UnexpectedMessage => f.write_str("it sent an unexpected message"),
-            LeaveCause::NoMember => f.write_str("this server was removed from the ensemble"),
             LeaveCause::MemberRecovered => f.write_str("a member was recovered with `quorate recover` meanwhile"),
         }
     }

@@ -5,7 +5,7 @@
 //! reach it, and wins. So a leader is found whenever any server reaches a quorum, however the others are connected. If
 //! the winner's log is behind, it first copies a later one: see `leading/log_recovery`.
 
-use quorate_types::{Features, ServerId};
+use quorate_types::ServerId;
 
 use super::Election;
 use crate::local::Local;
@@ -41,11 +41,6 @@ impl Election {
             return Some(local.abstains_until_ms);
         }
         let failed_ms = local.failed_as_leader_ms.filter(|failed_ms| self.began_ms < failed_ms + RELUCTANCE_MS)?;
-        // An older release that wins steps down again if a server with a later log follows it.
-        let is_older = |voter| local.links.features(voter).is_some_and(|known| !known.contains(Features::LOG_RECOVERY));
-        if local.configs.voters().any(is_older) {
-            return None;
-        }
         let answer_ms = local.configs.voters().map(|voter| local.failure_detector.answer_timeout_ms(voter)).max()?;
         // A later leader that has fallen silent is not waited for a second time.
         let is_heard = |voter| local.reaches(voter) && local.links.given_up_ms(voter) <= Some(failed_ms);

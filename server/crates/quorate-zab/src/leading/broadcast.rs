@@ -145,7 +145,7 @@ impl Leader {
         learner.record_sent(&frames, local.now_ms);
         learner.sent_commit = local.commit;
         let commit = local.commit;
-        let digest = local.digest_for(learner.server);
+        let digest = local.digest;
         self.send(connection, local, out, |epoch| Message::Append { epoch, prev, frames, commit, digest });
     }
 
@@ -156,7 +156,7 @@ impl Leader {
             return;
         }
         let commit = local.commit;
-        let digest = local.digest_for(learner.server);
+        let digest = local.digest;
         let has_marker = self.marker.is_some_and(|marker| learner.matched >= marker);
         if self.stage == Stage::Broadcast && has_marker && !learner.is_up_to_date {
             learner.is_up_to_date = true;

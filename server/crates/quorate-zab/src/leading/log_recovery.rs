@@ -23,7 +23,7 @@
 //! quorum can lead. It is simpler, but leaves this ensemble without a leader until the partition heals.
 
 use alloc::vec::Vec;
-use quorate_types::{Features, Zxid};
+use quorate_types::Zxid;
 
 use super::learner::Stage as LearnerStage;
 use super::{Leader, Stage};
@@ -60,12 +60,9 @@ impl Leader {
             return None;
         }
 
-        let is_supported = local.links.features(source).is_some_and(|known| known.contains(Features::LOG_RECOVERY));
-        let log_behind = Transition::StepDown(StepDownCause::LogBehind { voter: source });
-        if !is_supported {
-            return Some(log_behind);
-        }
-        let Some(connection) = self.connection_with(source) else { return Some(log_behind) };
+        let Some(connection) = self.connection_with(source) else {
+            return Some(Transition::StepDown(StepDownCause::LogBehind { voter: source }));
+        };
         self.send(connection, local, out, |epoch| Message::Handoff { epoch, target: source });
         out.push(Output::Decision(Decision::HandedOver { target: source, cause: HandoverCause::LogNeeded }));
         Some(Transition::Follow(source))

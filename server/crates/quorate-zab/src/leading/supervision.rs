@@ -96,7 +96,7 @@ impl Leader {
             let waits_for_disk = self.stage == Stage::Promising;
             let epoch = learner.requested_epoch.or(waits_for_disk.then_some(self.epoch));
             if let Some(epoch) = epoch {
-                let digest = local.digest_for(learner.server);
+                let digest = local.digest;
                 local.send(*connection, Message::Ping { epoch, seq, commit, digest }, out);
             }
         }
@@ -197,15 +197,12 @@ impl Leader {
     ///
     /// The vote of a server that still looks is no such choice. It may have crossed our announcement, which makes the
     /// server follow us. If we stepped down for that vote, the server would look again when it hears of it, and two
-    /// distant servers could go on like that for good. The vote of an older release does count, because such a server
-    /// keeps it unless it sees our quorum.
+    /// distant servers could go on like that for good.
     pub(super) fn may_join(&self, server: ServerId, local: &Local) -> bool {
         let wants_other = |notification: &Notification| {
-            let is_older_release = notification.may_vote.is_none();
             let has_chosen = match notification.role {
                 Role::Following | Role::Leading => true,
-                Role::Looking => is_older_release,
-                Role::Observing => false,
+                Role::Looking | Role::Observing => false,
             };
             has_chosen && notification.vote.is_some_and(|vote| vote.leader != local.me())
         };

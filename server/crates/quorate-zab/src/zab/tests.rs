@@ -161,12 +161,12 @@ fn server_closes_connections_when_learner_knows_newer_configuration() {
     zab.start(0, &mut out);
     let connections = [(ConnectionId(2), ServerId(2), z(1, 1)), (ConnectionId(3), ServerId(3), Zxid::ZERO)];
     for (connection, peer, config_version) in connections {
-        // These learners do not support log recovery.
         let origin = Origin::Accepted;
-        let features = Features::NONE;
+        let features = Features::ALL;
         zab.step(0, Input::Connected { connection, peer, origin, features }, &mut out);
         let accepted_epoch = Epoch(0);
-        let voting_status = VotingStatus::Voter;
+        // So the log cannot be recovered from them.
+        let voting_status = VotingStatus::Amnesiac;
         let message =
             Message::FollowerInfo { accepted_epoch, config_version, voting_status, provenance: Box::default() };
         zab.step(0, Input::Message { connection, message }, &mut out);
@@ -184,7 +184,7 @@ fn server_closes_connections_when_learner_knows_newer_configuration() {
         is_blank: true,
         is_answer: true,
         roll_call: RollCall::default(),
-        may_vote: None,
+        may_vote: true,
         unreachable: Vec::new(),
         provenance: Box::default(),
     };

@@ -31,7 +31,7 @@ impl World {
     }
 
     fn features(&self, id: ServerId) -> Features {
-        if self.config.first_release.contains(&id) { Features::NONE } else { Features::ALL }
+        if self.config.previous_release.contains(&id) { Features::BASELINE } else { Features::ALL }
     }
 
     pub(crate) fn dial(&mut self, from: ServerId, to: ServerId) {

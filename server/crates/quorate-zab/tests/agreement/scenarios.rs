@@ -51,7 +51,7 @@ fn crash(world: &mut World, ids: &[ServerId]) {
 /// Restarts a server with the present release, and waits until its links are up.
 fn update(world: &mut World, id: ServerId) {
     crash(world, &[id]);
-    world.config.first_release.retain(|server| *server != id);
+    world.config.previous_release.retain(|server| *server != id);
     world.start(id);
     rest(world);
 }

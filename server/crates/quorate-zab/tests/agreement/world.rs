@@ -24,8 +24,8 @@ pub(crate) struct WorldConfig {
     pub(crate) configured: Vec<ServerId>,
     /// Servers that are added later, with an empty disk.
     pub(crate) joiners: Vec<ServerId>,
-    /// Servers of the first release, which announce no features.
-    pub(crate) first_release: Vec<ServerId>,
+    /// The servers that announce only the features of the previous release.
+    pub(crate) previous_release: Vec<ServerId>,
     pub(crate) counter_soft_max: u32,
     pub(crate) limits: Limits,
     pub(crate) timing: Timing,
@@ -50,7 +50,7 @@ impl WorldConfig {
             declared_new: founders.iter().map(|id| ServerId(*id)).collect(),
             configured: Vec::new(),
             joiners: Vec::new(),
-            first_release: Vec::new(),
+            previous_release: Vec::new(),
             counter_soft_max: 1_000_000,
             limits: Limits::default(),
             timing: Timing {

@@ -17,7 +17,7 @@ fn server_listens_at_its_new_address_before_the_change() {
         world.checked.clear();
         assert_eq!(servers(move_to(&mut world, follower, server, address)), [ONE, TWO, THREE]);
         let [(checked_by, check)] = &world.checked[..] else { panic!("{:?}", world.checked) };
-        assert_eq!((*checked_by, check.server, &check.address[..]), (server, server, address.as_bytes()));
+        assert_eq!((*checked_by, &check.address[..]), (server, address.as_bytes()));
         world.checked.clear();
         assert_eq!(servers(move_to(&mut world, follower, server, address)), [ONE, TWO, THREE]);
         assert!(world.checked.is_empty(), "the address is unchanged");
@@ -64,23 +64,4 @@ fn address_of_a_connected_server_needs_its_confirmation() {
     assert_eq!(rejection.code(), Code::ServersNotReady);
     assert!(rejection.detail().contains(&format!("{follower}")), "{rejection}");
     assert_eq!(servers(move_to(&mut world, leader, follower, "new:1")), [ONE, TWO, THREE]);
-}
-
-#[test]
-fn leader_checks_the_address_of_a_server_of_the_first_release() {
-    let mut world = World::new(&[]);
-    let follower = world.follower();
-    world.reduced_features.insert(follower, Features::NONE);
-    // Leadership moves to another server and back. So the leader gets new connections, and learns the features again.
-    for _ in 0..2 {
-        let other = world.ids().into_iter().find(|id| *id != follower && *id != world.leader()).unwrap();
-        world.request(other, LeaderOp::TransferLeadership { target: Some(other) });
-        world.advance(500);
-    }
-    let leader = world.leader();
-    world.used_addresses.insert(Bytes::from_static(b"new:1"));
-    let error = move_to(&mut world, leader, follower, "new:1").unwrap().unwrap_err();
-    assert_eq!(error.code(), Code::ServersNotReady);
-    let [(checked_by, check)] = &world.checked[..] else { panic!("{:?}", world.checked) };
-    assert_eq!((*checked_by, check.server), (leader, follower));
 }

@@ -1,8 +1,7 @@
-//! Authors of txns, while some servers are of a release without them.
+//! Authors of txns.
 
 use quorate_types::{Acl, Author, CreateMode, HistoryQuery, LocalOp, Reply, WriteOp};
 
-use super::tenants::{transfer_leadership, world_where_two_lacks};
 use super::*;
 
 /// Creates a znode through a follower, and returns the author that all servers list for it.
@@ -22,21 +21,11 @@ fn author_of_new(world: &mut World, path: &str) -> Option<Author> {
 }
 
 #[test]
-fn authors_need_the_setting_and_the_support_of_all_members() {
-    let mut world = world_where_two_lacks(Features::AUTHORS, ONE);
-    let set = |world: &mut World, is_on| {
-        for server in world.servers.values_mut() {
-            server.replica.cx.config.record_authors = is_on;
-        }
-        world.advance(100);
-    };
-    set(&mut world, true);
-    assert_eq!(author_of_new(&mut world, "/a"), None);
-    world.reduced_features.clear();
-    for server in [TWO, THREE, ONE] {
-        transfer_leadership(&mut world, server);
-    }
-    assert_eq!(author_of_new(&mut world, "/b"), Some(Author::Anonymous));
-    set(&mut world, false);
-    assert_eq!(author_of_new(&mut world, "/c"), None);
+fn authors_follow_the_setting_of_the_leader() {
+    let mut world = World::new(&[]);
+    world.configure_pending(ONE, |pending| pending.with_authors(true));
+    world.let_lead(ONE);
+    assert_eq!(author_of_new(&mut world, "/a"), Some(Author::Anonymous));
+    world.let_lead(TWO);
+    assert_eq!(author_of_new(&mut world, "/b"), None);
 }

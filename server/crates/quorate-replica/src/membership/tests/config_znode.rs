@@ -1,10 +1,8 @@
 //! The content of `/zookeeper/config`.
 
 use quorate_tree::CONFIG;
-use quorate_types::Features;
 
 use super::*;
-use crate::MemberLines;
 
 impl World {
     /// Lets the leader publish the configuration. Returns the content and mzxid, which are the same at all servers.
@@ -40,17 +38,15 @@ impl World {
     }
 }
 
-/// Formats the members in two different ways, as the driver does for the two formats.
-fn lines(members: &Members) -> MemberLines {
-    let voters = format!("{:?}\n", members.voters().collect::<Vec<_>>());
-    MemberLines { first_release: format!("first release: {voters}"), lines: voters }
+fn lines(members: &Members) -> String {
+    format!("{:?}\n", members.voters().collect::<Vec<_>>())
 }
 
 #[test]
 fn version_is_the_mzxid_and_does_not_change_with_the_leader() {
     let mut world = World::new(&[FOUR]);
     let first = world.publish();
-    let expected = |members: &Members, mzxid: Zxid| (format!("{}version={:x}", lines(members).lines, mzxid.0), mzxid);
+    let expected = |members: &Members, mzxid: Zxid| (format!("{}version={:x}", lines(members), mzxid.0), mzxid);
     assert_eq!(first, expected(&Members::founding([ONE, TWO, THREE]), first.1));
     assert_eq!(world.publish(), first, "it is written only once");
     world.change_leader();
@@ -72,20 +68,4 @@ fn version_is_the_mzxid_and_does_not_change_with_the_leader() {
     let third = world.publish();
     assert_eq!(third, expected(&members, third.1));
     assert!(third.1 > second.1);
-}
-
-#[test]
-fn first_release_format_is_used_while_such_a_server_is_a_member() {
-    let mut world = World::new(&[]);
-    world.reduced_features.insert(THREE, Features::NONE);
-    world.change_leader();
-    let published = world.publish();
-    assert_eq!(published.0, format!("{}version=0", lines(&Members::founding([ONE, TWO, THREE])).first_release));
-    assert_eq!(world.publish(), published);
-    world.reduced_features.clear();
-    // Leadership moves to another server and back. So the leader gets new connections, and learns the features again.
-    world.change_leader();
-    world.change_leader();
-    let (text, mzxid) = world.publish();
-    assert!(text.ends_with(&format!("version={:x}", mzxid.0)), "{text}");
 }

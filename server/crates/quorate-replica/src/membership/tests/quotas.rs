@@ -1,6 +1,5 @@
 //! Whether the leader enforces quotas, as the other servers know it.
 
-use super::tenants::transfer_leadership;
 use super::*;
 
 #[test]
@@ -11,14 +10,14 @@ fn servers_know_whether_their_leader_enforces_quotas() {
     let announced = [
         (ONE, Features::ALL | Features::QUOTA_ENFORCEMENT, Some(true)),
         (TWO, Features::ALL, Some(false)),
-        (THREE, Features::NONE, None),
+        (THREE, Features::BASELINE, Some(false)),
     ];
-    world.reduced_features.extend(announced.map(|(server, features, _)| (server, features)));
+    world.announced.extend(announced.map(|(server, features, _)| (server, features)));
     // The connections to the initial leader began before the features were set. So that server is checked last, with
     // new connections.
     let (last, first): (Vec<_>, Vec<_>) = announced.into_iter().partition(|(server, ..)| *server == initial_leader);
     for (leader, _, expected) in first.into_iter().chain(last) {
-        transfer_leadership(&mut world, leader);
+        world.let_lead(leader);
         for server in world.ids() {
             // The leader knows its own setting, which is the default.
             let expected = if server == leader { Some(true) } else { expected };

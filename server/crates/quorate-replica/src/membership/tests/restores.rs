@@ -3,8 +3,6 @@
 use quorate_tree::SnapshotEncoder;
 use quorate_types::{Restore, TenantChange, TenantLimits, TenantName};
 
-use super::tenants::world_where_two_lacks;
-use super::write_limits::create_long;
 use super::*;
 
 /// Makes a backup of a server's state. Returns the backup, its digest and its zxid.
@@ -84,32 +82,18 @@ fn restore_is_aborted_with_its_leader_and_can_be_repeated() {
 }
 
 #[test]
-fn backup_with_tenants_needs_the_support_of_all_members() {
+fn backup_with_tenants_is_restored_while_a_member_is_down() {
     let mut source = World::new(&[]);
     let name = TenantName::new("a").unwrap();
     let limits = TenantLimits::default().into();
     source.request(ONE, Update::Tenant(TenantChange::Create { name, limits, adopt: false })).unwrap().unwrap();
     let leader = source.leader();
     let (bytes, digest, zxid) = backup(&mut source, leader);
-    let mut world = world_where_two_lacks(Features::TENANTS, ONE);
+    let mut world = World::new(&[]);
+    world.let_lead(ONE);
+    world.disconnect(TWO);
     let id = world.begin(ONE, zxid);
     world.restore(ONE, Restore::Chunk { id, index: 0, bytes }).unwrap();
-    let refused = world.restore(ONE, Restore::Finish { id, digest });
-    assert_eq!(refused.unwrap_err().code(), Code::Unimplemented);
-}
-
-#[test]
-fn backup_with_higher_limits_needs_the_support_of_all_members() {
-    let mut source = World::new(&[]);
-    source.raise_limits();
-    source.request(ONE, create_long()).unwrap().unwrap();
-    let leader = source.leader();
-    let (bytes, digest, zxid) = backup(&mut source, leader);
-    for (lacking, expected) in [(Features::HIGHER_LIMITS, Some(Code::Unimplemented)), (Features::NONE, None)] {
-        let mut world = world_where_two_lacks(lacking, ONE);
-        let id = world.begin(ONE, zxid);
-        world.restore(ONE, Restore::Chunk { id, index: 0, bytes: bytes.clone() }).unwrap();
-        let result = world.restore(ONE, Restore::Finish { id, digest });
-        assert_eq!(result.err().map(|error| error.code()), expected);
-    }
+    world.restore(ONE, Restore::Finish { id, digest }).unwrap();
+    assert!(!world.servers[&ONE].replica.tree().tenants().is_empty());
 }

@@ -2,7 +2,6 @@
 
 use quorate_types::{ClientStream, ListedSession, LocalOp, Precondition, SessionId, SessionQuery, SessionSecret};
 
-use super::tenants::{transfer_leadership, world_where_two_lacks};
 use super::*;
 use crate::decision::{Decision, EndCause};
 
@@ -75,13 +74,14 @@ fn client_of(world: &mut World, server: ServerId, id: SessionId) -> Option<(Serv
 
 #[test]
 fn each_leader_knows_the_last_client_of_a_session() {
-    let mut world = world_where_two_lacks(Features::NONE, ONE);
+    let mut world = World::new(&[]);
+    world.let_lead(ONE);
     let id = open_session(&mut world, THREE, 1);
     assert_eq!(client_of(&mut world, TWO, id), Some((THREE, "10.0.0.1:1".into())));
     touch(&mut world, TWO, id, 2);
     // Server 3 reports its former client to each new leader, and knows it as a leader.
     for leader in [TWO, THREE, ONE] {
-        transfer_leadership(&mut world, leader);
+        world.let_lead(leader);
         assert_eq!(client_of(&mut world, ONE, id), Some((TWO, "10.0.0.1:2".into())), "leader {leader}");
     }
 }
@@ -105,16 +105,6 @@ fn client_is_disconnected_until_it_returns() {
     assert!(is_disconnected(&mut world));
     touch(&mut world, follower, id, 1);
     assert!(!is_disconnected(&mut world));
-}
-
-#[test]
-fn server_lists_what_it_knows_if_its_leader_has_no_lists() {
-    let mut world = world_where_two_lacks(Features::SESSION_LISTS, TWO);
-    let id = open_session(&mut world, THREE, 1);
-    assert_eq!(client_of(&mut world, THREE, id), Some((THREE, "10.0.0.1:1".into())));
-    assert_eq!(client_of(&mut world, TWO, id), None, "a leader of an earlier release gets no reports");
-    assert_eq!(list(&mut world, ONE, SessionQuery::One(id))[0].remaining_ms, None);
-    assert_eq!(code(world.request(ONE, Op::EndSession(id))), None);
 }
 
 #[test]
@@ -168,13 +158,13 @@ fn claims_without_rights_keep_no_session_unless_the_leader_is_older() {
     let accepted = None;
     let refused = Some(Code::Unavailable);
     let expired = Some(Code::SessionExpired);
-    for (leader, pause_ms, expected) in [
-        (ONE, 1_500, [accepted, accepted, accepted, refused]),
-        (ONE, 2_000, [accepted, accepted, refused, refused]),
-        (ONE, 4_000, [accepted, accepted, refused, expired]),
-        (TWO, 4_000, [accepted; 4]),
+    for (pause_ms, expected) in [
+        (1_500, [accepted, accepted, accepted, refused]),
+        (2_000, [accepted, accepted, refused, refused]),
+        (4_000, [accepted, accepted, refused, expired]),
     ] {
-        let mut world = world_where_two_lacks(Features::EXTENDING_CLAIMS, leader);
+        let mut world = World::new(&[]);
+        world.let_lead(ONE);
         let opened = world.request(ONE, Update::OpenSession { timeout_ms: 5_000, secret: SECRET });
         let Some(Ok(Reply::Session { id, .. })) = opened else { panic!("{opened:?}") };
         let caller = Arc::new(Caller { scopes: quorate_types::Scopes::NONE, ..Caller::anonymous() });
@@ -238,17 +228,15 @@ fn client_whose_former_stream_closes_during_its_claim_has_a_stream() {
 }
 
 #[test]
-fn older_learner_does_not_say_who_has_closed_a_session() {
-    let mut world = world_where_two_lacks(Features::EVENTS, ONE);
-    for server in [TWO, THREE] {
-        let session = Some((open_session(&mut world, server, 1), SECRET));
-        let request = Request { session, ..Request::new(Update::CloseSession, Arc::new(Caller::anonymous())) };
-        world.step(server, Input::Client(ClientInput::Request { outbox: OUTBOX, tag: Tag(1_000), request }));
-        world.settle();
-    }
-    let id = open_session(&mut world, THREE, 1);
-    world.request(THREE, Op::EndSession(id));
+fn learner_says_who_has_closed_a_session() {
+    let mut world = World::new(&[]);
+    let follower = world.follower();
+    let session = Some((open_session(&mut world, follower, 1), SECRET));
+    let request = Request { session, ..Request::new(Update::CloseSession, Arc::new(Caller::anonymous())) };
+    world.step(follower, Input::Client(ClientInput::Request { outbox: OUTBOX, tag: Tag(1_000), request }));
+    world.settle();
+    let id = open_session(&mut world, follower, 1);
+    world.request(follower, Op::EndSession(id));
     let causes = end_causes(&mut world);
-    assert_eq!(causes[..2], [EndCause::ClosedAtOlderServer, EndCause::ClosedByOwner]);
-    assert!(matches!(causes[2], EndCause::EndedByOperator(_)), "{causes:?}");
+    assert!(matches!(causes[..], [EndCause::ClosedByOwner, EndCause::EndedByOperator(_)]), "{causes:?}");
 }

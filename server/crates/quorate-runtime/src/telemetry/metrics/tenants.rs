@@ -125,6 +125,8 @@ fn values(sample: &TenantSample) -> Values {
 
 #[cfg(test)]
 mod tests {
+    use quorate_net::text_format::TextFormat;
+
     use super::*;
     use crate::telemetry::metrics::{Metrics, Queues};
 
@@ -139,9 +141,7 @@ mod tests {
     }
 
     fn encode(metrics: &Metrics) -> String {
-        let mut text = String::new();
-        metrics.encode(None, Queues::default(), &mut text).unwrap();
-        text
+        metrics.encode(None, Queues::default(), TextFormat::OpenMetrics).unwrap()
     }
 
     #[test]

@@ -330,7 +330,7 @@ fn tenant_has_no_paths_above_the_limits_of_the_leader() {
     let error = ensemble.restore_tenant("/a", &backup).unwrap_err();
     assert_eq!((error.code(), error.detail().contains("4104 bytes")), (Code::BadArguments, true), "{error}");
     // The limits for ZooKeeper's clients allow longer paths.
-    ensemble.pending.set_limits(WriteLimits::for_messages(0));
+    ensemble.pending = ensemble.pending.with_limits(WriteLimits::for_messages(0));
     ensemble.restore_tenant("/a", &backup).unwrap();
 
     let mut source = TestEnsemble::new();

@@ -7,8 +7,8 @@ use crate::codec::{self, DecodeError, Reader};
 use crate::{Caller, Identity, Scopes, TenantName, limits};
 
 /// Schemes of the entries that are no identities: the caller's tenant, and one scope. A follower has checked the scopes,
-/// so the leader assumes the default ones. [`Scopes::TENANT_ADMIN`] adds to them. [`Scopes::ZNODE_WRITE`] replaces them,
-/// which leaders of earlier releases ignore.
+/// so the leader assumes the default ones. [`Scopes::TENANT_ADMIN`] adds to them. [`Scopes::ZNODE_WRITE`] replaces
+/// them.
 const TENANT_SCHEME: &str = "tenant";
 const SCOPE_SCHEME: &str = "scope";
 

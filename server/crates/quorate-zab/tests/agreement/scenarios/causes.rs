@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 
 use quorate_types::{Features, IncarnationId, LogPosition, Role};
 use quorate_zab::{
-    ConnectionId, Decision, Digest, Input, LogRead, Message, Notification, Origin, Output, Phase, Provenance, Refusal,
-    RollCall, VotingStatus, Zab,
+    ConnectionId, Decision, Digest, Input, LogRead, Message, Notification, Origin, Output, Phase, Provenance, RollCall,
+    VotingStatus, Zab,
 };
 
 use super::expansion::{notification_from, single_server_with_data};
@@ -24,7 +24,6 @@ type Scenario = fn() -> Vec<Decision>;
 /// Each with the cause that it reaches.
 const SCENARIOS: &[(&str, Scenario)] = &[
     ("unexpected_message", || on_connection(ONE, |_| Message::NeedEpoch { at_least: Default::default() })),
-    ("no_member", || on_connection(ONE, |_| Message::Refused(Refusal::Removed { version: Zxid::ZERO }))),
     ("bad_record", || on_connection(ONE, repeated_record)),
     ("invalid_message", || on_connection(THREE, repeated_record)),
     ("diverged", learner_has_another_record),
@@ -200,9 +199,9 @@ fn thawed_server_hears_of_a_recovery(id: ServerId) -> Vec<Decision> {
         is_blank: false,
         is_answer: true,
         roll_call: RollCall::default(),
-        may_vote: None,
+        may_vote: true,
         unreachable: Vec::new(),
-        provenance: Box::new(Provenance { lineage, timelines: Vec::new(), knows_recoveries: true }),
+        provenance: Box::new(Provenance { lineage, timelines: Vec::new() }),
     };
     decisions_on(&world, id, 60_000, [Input::Notified { from: ONE, notification }])
 }

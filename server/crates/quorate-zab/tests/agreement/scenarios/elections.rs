@@ -132,7 +132,7 @@ fn vote_for(leader: ServerId) -> Notification {
         is_blank: true,
         is_answer: true,
         roll_call: RollCall::default(),
-        may_vote: None,
+        may_vote: true,
         unreachable: Vec::new(),
         provenance: Box::default(),
     }
@@ -145,15 +145,16 @@ fn leader_that_loses_its_votes_steps_down_at_once() {
     assert_eq!((elected.role(), elected.phase()), (Role::Leading, Phase::Discovery));
     let other_vote = server_2_with_notifications(&[(ONE, vote_for(TWO)), (THREE, vote_for(THREE))]);
     assert_eq!(other_vote.role(), Role::Leading, "the vote of server 1 is enough");
-    let without_votes =
-        server_2_with_notifications(&[(ONE, vote_for(TWO)), (THREE, vote_for(THREE)), (ONE, vote_for(THREE))]);
+    let chosen = |role| Notification { role, ..vote_for(THREE) };
+    let changes = [(ONE, vote_for(TWO)), (THREE, chosen(Role::Leading)), (ONE, chosen(Role::Following))];
+    let without_votes = server_2_with_notifications(&changes);
     assert_eq!(without_votes.role(), Role::Looking);
 }
 
 #[test]
 fn leader_waits_for_a_voter_until_that_follows_another_one() {
     let role_after = |role| {
-        let changed = Notification { role, may_vote: Some(true), ..vote_for(THREE) };
+        let changed = Notification { role, ..vote_for(THREE) };
         server_2_with_notifications(&[(ONE, vote_for(TWO)), (ONE, changed)]).role()
     };
     assert_eq!(role_after(Role::Looking), Role::Leading, "server 1 has not heard yet that server 2 leads");
@@ -227,16 +228,14 @@ fn stands_with(notification: Notification) -> bool {
 }
 
 #[test]
-fn older_server_without_a_vote_may_still_vote() {
+fn server_without_a_vote_may_still_vote() {
     // Its log may not name it as a voter yet.
-    let stands = [None, Some(true), Some(false)]
-        .map(|may_vote| stands_with(Notification { vote: None, may_vote, ..vote_for(ONE) }));
-    assert_eq!(stands, [true, true, false]);
+    let stands = [true, false].map(|may_vote| stands_with(Notification { vote: None, may_vote, ..vote_for(ONE) }));
+    assert_eq!(stands, [true, false]);
 }
 
 #[test]
 fn server_follows_only_once_its_leader_is_in_its_round() {
-    // An older release counts a follower as a vote only in its own round.
     let later = Notification { round: 5, ..vote_for(TWO) };
     let earlier = vote_for(THREE);
     let mut server = server_2_with_notifications(&[]);

@@ -156,7 +156,7 @@ pub(super) fn notification_from(from: ServerId, role: Role, members: &[ServerId]
         is_blank,
         is_answer: true,
         roll_call: RollCall::default(),
-        may_vote: None,
+        may_vote: true,
         unreachable: Vec::new(),
         provenance: Box::default(),
     };

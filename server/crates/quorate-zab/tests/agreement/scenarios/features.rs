@@ -1,18 +1,18 @@
 //! The features that all members support, during a rolling update and while a member is down.
 
 use quorate_types::{Features, IncarnationId};
-use quorate_zab::{Digest, Input, MemberRole, Message, Output, PeerOutput, RememberedFeatures, Zab};
+use quorate_zab::{Input, MemberRole, RememberedFeatures, Zab};
 
 use super::membership::{participants, reconfigure, reconfigure_to};
 use super::*;
 
 #[test]
 fn features_are_common_once_all_members_are_updated() {
-    let mut world = World::new(7, WorldConfig { first_release: vec![ONE, TWO], ..WorldConfig::of(&[1, 2, 3]) });
+    let mut world = World::new(7, WorldConfig { previous_release: vec![ONE, TWO], ..WorldConfig::of(&[1, 2, 3]) });
     let leader = start_and_settle(&mut world, &[ONE, TWO, THREE]);
     let common = |world: &World| world.zab(leader).map(Zab::common_features);
-    assert_eq!(common(&world), Some(Features::NONE));
-    for (updated, expected) in [(ONE, Features::NONE), (TWO, Features::ALL)] {
+    assert_eq!(common(&world), Some(Features::BASELINE));
+    for (updated, expected) in [(ONE, Features::BASELINE), (TWO, Features::ALL)] {
         update(&mut world, updated);
         assert_eq!(settle(&mut world), leader);
         assert_eq!(common(&world), Some(expected), "after the update of server {updated}");
@@ -64,18 +64,18 @@ fn without_server_3(config: WorldConfig) -> World {
 fn followers_remember_features_until_a_member_lacks_them() {
     let mut world = without_server_3(WorldConfig::of(&[1, 2, 3]));
     assert_eq!([ONE, TWO, ONE].map(|id| restart(&mut world, id)), [Features::ALL; 3]);
-    world.config.first_release.push(TWO);
+    world.config.previous_release.push(TWO);
     restart(&mut world, TWO);
-    assert_eq!(world.zab(ONE).unwrap().common_features(), Features::NONE);
+    assert_eq!(world.zab(ONE).unwrap().common_features(), Features::BASELINE);
     update(&mut world, TWO);
-    assert_eq!(restart(&mut world, ONE), Features::NONE, "server 3 may have gone back, too");
+    assert_eq!(restart(&mut world, ONE), Features::BASELINE, "server 3 may have gone back, too");
 }
 
 #[test]
 fn features_are_remembered_only_if_announced_at_the_same_time() {
-    let mut world = without_server_3(WorldConfig { first_release: vec![TWO], ..WorldConfig::of(&[1, 2, 3]) });
+    let mut world = without_server_3(WorldConfig { previous_release: vec![TWO], ..WorldConfig::of(&[1, 2, 3]) });
     update(&mut world, TWO);
-    assert_eq!(restart(&mut world, ONE), Features::NONE);
+    assert_eq!(restart(&mut world, ONE), Features::BASELINE);
 }
 
 #[test]
@@ -107,24 +107,4 @@ fn new_member_does_not_inherit_the_features_of_its_id() {
         start_with(&mut world, ONE, before);
         assert_eq!(world.zab(ONE).unwrap().common_features(), Features::NONE, "{skips_records}");
     }
-}
-
-#[test]
-fn learner_without_polls_gets_no_digest() {
-    let mut world = three_servers();
-    world.config.first_release = vec![ONE];
-    start(&mut world, &[ONE, TWO, THREE]);
-    let id = settle(&mut world);
-    let mut leader = world.zab(id).unwrap().clone();
-    let mut out = Vec::new();
-    leader.set_digest(Digest { zxid: leader.commit(), value: 7 });
-    let older = leader.connection_with(ONE).unwrap();
-    (0..500).for_each(|ms| leader.step(world.clock(id) + ms, Input::Tick, &mut out));
-    let pings = out.iter().filter_map(|output| match output {
-        Output::Peer(PeerOutput::Send { connection, message: Message::Ping { digest, .. }, .. }) => {
-            Some((*connection == older, digest.value))
-        }
-        _ => None,
-    });
-    assert_eq!(pings.collect::<std::collections::BTreeSet<_>>(), [(false, 7), (true, 0)].into());
 }

@@ -123,7 +123,7 @@ fn notification_from(from: ServerId, founders: &[ServerId], is_blank: bool) -> I
             is_blank,
             is_answer: true,
             roll_call: RollCall::default(),
-            may_vote: None,
+            may_vote: true,
             unreachable: Vec::new(),
             provenance: Box::default(),
         },

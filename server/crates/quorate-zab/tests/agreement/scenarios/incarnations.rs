@@ -30,7 +30,7 @@ fn founded() -> World {
     world
 }
 
-/// Stops all servers. Those in `losers` have only a snapshot of an earlier release, which has no id.
+/// Stops all servers. Those in `losers` have only a snapshot in a format without the id.
 fn stopped_without_id(losers: &[ServerId]) -> World {
     let mut world = founded();
     losers.iter().for_each(|id| compact(&mut world, *id));
@@ -70,17 +70,16 @@ fn first_leaders_with_uncommitted_ids_are_not_foreign() {
 }
 
 #[test]
-fn history_gets_an_id_once_all_members_are_connected_and_updated() {
+fn history_gets_an_id_once_all_members_are_connected() {
     let mut world = stopped_without_id(&[ONE, TWO, THREE]);
-    world.config.first_release = vec![TWO];
-    start_and_settle(&mut world, &[ONE, TWO, THREE]);
+    start_and_settle(&mut world, &[TWO, THREE]);
     rest(&mut world);
-    assert_eq!(ids(&world), [None; 3], "server 2 is not updated");
-    crash(&mut world, &[ONE]);
-    rest(&mut world);
-    update(&mut world, TWO);
-    assert_eq!(ids(&world), [None; 2], "server 1 was connected, but no longer is");
+    assert_eq!(ids(&world), [None; 2]);
+    crash(&mut world, &[TWO]);
     world.start(ONE);
+    rest(&mut world);
+    assert_eq!(ids(&world), [None; 2], "server 2 was connected, but no longer is");
+    world.start(TWO);
     rest(&mut world);
     assert_eq!(ids(&world), [Some(3); 3]);
 }
@@ -88,12 +87,10 @@ fn history_gets_an_id_once_all_members_are_connected_and_updated() {
 #[test]
 fn id_of_a_member_outlasts_a_marker_without_one_and_is_adopted() {
     let mut world = stopped_without_id(&[TWO, THREE]);
-    world.config.first_release = vec![TWO];
     start_and_settle(&mut world, &[TWO, THREE]);
+    assert_eq!(ids(&world), [None; 2]);
     world.start(ONE);
     assert_eq!(rest(&mut world), THREE);
-    assert_eq!(ids(&world), [Some(2), None, None]);
-    update(&mut world, TWO);
     assert_eq!(ids(&world), [Some(2); 3]);
 }
 
@@ -162,7 +159,7 @@ fn halts_among(world: &World, id: ServerId, others: &[ServerId]) -> bool {
             is_blank: false,
             is_answer: true,
             roll_call: RollCall::default(),
-            may_vote: None,
+            may_vote: true,
             unreachable: Vec::new(),
             provenance: founded_as(Some(77)),
         };

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use quorate_types::{MemberStatus, Role, Zxid};
 use quorate_zab::{
-    Configs, Input, Member, MemberRole, Message, NotReconfigured, Notification, Output, PeerOutput, Refusal, RollCall,
-    Vote, VotingStatus, Zab,
+    Configs, Input, Member, MemberRole, NotReconfigured, Notification, Output, PeerOutput, RollCall, Vote,
+    VotingStatus, Zab,
 };
 
 use super::*;
@@ -110,7 +110,7 @@ fn vote_of_removed_server_does_not_change_election_round() {
         is_blank: false,
         is_answer: false,
         roll_call: RollCall::default(),
-        may_vote: None,
+        may_vote: true,
         unreachable: Vec::new(),
         provenance: Box::default(),
     };
@@ -165,24 +165,6 @@ fn observers_are_asked_while_no_voter_is_reachable() {
     assert_eq!(notify_after(Input::Tick), [THREE]);
     notify_after(Input::LinkDown(THREE));
     assert!(notify_after(Input::Tick).contains(&TWO));
-}
-
-/// Leaders of the first release refuse removed servers.
-#[test]
-fn refused_removed_server_retries_later() {
-    let mut world = with_joiners();
-    reconfigure(&mut world, &[TWO, THREE]).unwrap();
-    settle(&mut world);
-    let version = world.zab(ONE).unwrap().history().configs().unwrap().newest().unwrap().version;
-    let connections = world.network.connections_of(ONE);
-    let refused = Message::Refused(Refusal::Removed { version });
-    for connection in connections {
-        world.step(ONE, Input::Message { connection, message: refused.clone() });
-    }
-    assert_eq!(world.zab(ONE).map(Zab::role), Some(Role::Looking));
-    world.run(world.config.timing.init_limit_ms / 2);
-    assert_eq!(world.zab(ONE).map(Zab::role), Some(Role::Looking));
-    assert_eq!(settle(&mut world), THREE);
 }
 
 #[test]
@@ -312,7 +294,7 @@ fn old_configuration_alone_cannot_finish_discovery() {
             is_blank: false,
             is_answer: true,
             roll_call: RollCall::default(),
-            may_vote: None,
+            may_vote: true,
             unreachable: Vec::new(),
             provenance: Box::default(),
         };

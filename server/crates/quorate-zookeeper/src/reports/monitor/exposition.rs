@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use quorate_runtime::telemetry::process::TextFormat;
+use quorate_net::text_format::TextFormat;
 use quorate_runtime::telemetry::summary::Distribution;
 
 use super::{Metric, Monitor, Value};

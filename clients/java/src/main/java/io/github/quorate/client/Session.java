@@ -135,15 +135,7 @@ public final class Session implements ZnodeOperations, AutoCloseable {
     if (timeout.compareTo(Duration.ZERO) > 0) {
       return Lock.acquire(this, path, Limits.until(loss(), timeout));
     }
-    try {
-      return LockAttempt.exclusive(this, path).takeAtOnce();
-    } catch (QuorateException e) {
-      // With other timeouts, this method works behind a proxy without a route to LockService.
-      // So its callers expect only a timeout.
-      throw e.reason() == Reason.UNIMPLEMENTED
-          ? QuorateException.of(Reason.TIMEOUT, e.failure().message())
-          : e;
-    }
+    return LockAttempt.exclusive(this, path).takeAtOnce();
   }
 
   /** Takes a lock if it is free, and returns nothing otherwise. Has the time limit of a call. */

@@ -189,7 +189,7 @@ class LocksIT {
       Stream.of(
               assertFails(Reason.UNIMPLEMENTED, () -> own.sharedLock("/unrouted")),
               assertFails(Reason.UNIMPLEMENTED, () -> proxied.leader("/unrouted")),
-              assertFails(Reason.TIMEOUT, () -> own.lock("/unrouted", Duration.ZERO)))
+              assertFails(Reason.UNIMPLEMENTED, () -> own.lock("/unrouted", Duration.ZERO)))
           .forEach(failure -> assertTrue(failure.getMessage().contains("a proxy has no route")));
       awaitContenders("/unrouted", 1);
     }
