@@ -19,35 +19,119 @@
 //!   A server whose process was frozen does not count as serving for that moment, although it may believe that it still
 //!   has a leader. It votes again once a `roll_call` has shown that no member was recovered.
 //!
+//! `Provenance::relation_of` says how another server relates to this one, and `Standing::of` what follows from that.
+//!
 //! **An example.** Server 1 is recovered at zxid 3:70, and accepts writes in epoch 4. Servers 2 and 3 return with logs
 //! that end at 3:72. Each side has writes that the other lacks, so server 1 goes on, and 2 and 3 wait for the operator.
 //!
 //! **The rejected alternative** is to let the side with the later zxid or the later write win. Zxids cannot tell the
 //! two cases apart, because the recovered server may have lagged before the outage. And wall clocks may be wrong.
 
-use alloc::vec::Vec;
-use quorate_types::{IncarnationId, OldMember, RecoveredMember, Zxid};
+mod standing;
 
+use alloc::vec::Vec;
+use quorate_types::{IncarnationId, OldMember, RecoveredMember, ServerId, Zxid};
+
+use self::standing::Facts;
+pub(crate) use self::standing::Standing;
 use crate::lineage::{Lineage, remember};
 use crate::local::Local;
 use crate::message::Notification;
-use crate::provenance::Provenance;
+use crate::provenance::{Provenance, Relation};
+use crate::quorum::Configs;
 
 /// An election, or a pause of the process, that is shorter than this is no outage, and the server still counts as
 /// serving. No operator can notice an outage and recover a server in so short a time.
 const OUTAGE_MS_MIN: u64 = 3_000;
 
+// ---- The standing --------------------------------------------------------------------------------------------------
+
+impl Local {
+    /// The standing of this server after a notification from a server of another incarnation.
+    pub(crate) fn standing_after(&self, from: ServerId, foreign: &Notification, is_looking: bool) -> Standing {
+        let other = &foreign.provenance;
+        let relation = self.provenance.relation_of(other);
+        let mut facts = self.facts_about(from, other, relation);
+        facts.is_outnumbered = self.is_outnumbered_by(other);
+        // Ignoring the vote of a server that can lead without any would not stop it.
+        facts.has_rival = is_looking && self.has_other_history(foreign) || self.yields_to(from, foreign);
+        if let Relation::Old { .. } = relation {
+            // A history without an incarnation id cannot record that in its log, and may forget it.
+            facts.is_overruled = other.lineage.incarnation_id.is_some() && other.has_overruled(&self.provenance);
+        }
+        Standing::of(self.history.last(), from, relation, facts)
+    }
+
+    /// The standings towards all members, by their last announcements. Only a new notification can make it halt.
+    fn standings(&self) -> impl Iterator<Item = Standing> + '_ {
+        self.relations().map(|(server, other, relation)| {
+            Standing::of(self.history.last(), server, relation, self.facts_about(server, other, relation))
+        })
+    }
+
+    /// Whether a forced recovery keeps this server out of elections.
+    pub(crate) fn waits_for_recovery(&self) -> bool {
+        self.standings().any(|standing| standing != Standing::Votes)
+    }
+
+    pub(crate) fn defers_to(&self) -> Option<RecoveredMember> {
+        self.standings().find_map(|standing| if let Standing::Defers(member) = standing { Some(member) } else { None })
+    }
+
+    /// The members with another history, with their last announcements.
+    fn relations(&self) -> impl Iterator<Item = (ServerId, &Provenance, Relation)> {
+        self.reported_members.keys().filter_map(|&server| {
+            let other = self.links.provenance(server)?;
+            let relation = self.provenance.relation_of(other);
+            (relation != Relation::Same).then_some((server, other, relation))
+        })
+    }
+
+    fn facts_about(&self, server: ServerId, other: &Provenance, relation: Relation) -> Facts {
+        let is_electing = self.lost_leader_ms.is_some_and(|lost_ms| self.now_ms < lost_ms + OUTAGE_MS_MIN);
+        let is_recovered = matches!(relation, Relation::Recovered { .. });
+        Facts {
+            is_out_of_service: !self.is_serving() && !is_electing,
+            is_alone: self.expansion().is_some(),
+            is_overruled: is_recovered && other.lineage.incarnation_id.is_none_or(|id| self.is_overruled(id)),
+            other_has_leader: self.links.has_leader(server),
+            ..Facts::default()
+        }
+    }
+
+    /// Whether a quorum of the members is reachable and belongs to this `foreign` incarnation. One foreign server is
+    /// not enough, because it could be the one with the wrong disk. If this server is the only voter of its own log,
+    /// the quorum is counted among the members in its settings.
+    fn is_outnumbered_by(&self, foreign: &Provenance) -> bool {
+        // An old member that waits for the operator takes no part in elections.
+        let defers = |other: &Provenance| {
+            matches!(self.provenance.relation_of(other), Relation::Old { .. }) && !other.has_overruled(&self.provenance)
+        };
+        let is_witness = |other: &Provenance| self.is_foreign(other) && !other.is_foreign_to(foreign) && !defers(other);
+        let has_history = |server| self.links.is_up(server) && self.links.provenance(server).is_some_and(is_witness);
+        let is_sole_voter = self.configs.is_quorum(|server| server == self.me());
+        if is_sole_voter {
+            return Configs::of(self.config.founding.clone()).is_quorum(has_history);
+        }
+        self.configs.is_quorum(has_history)
+    }
+
+    /// The members that still have the history from which an operator has recovered this server.
+    pub(crate) fn old_members(&self) -> impl Iterator<Item = OldMember> + '_ {
+        self.relations().filter_map(|(server, _, relation)| match relation {
+            Relation::Old { at } => Some(OldMember { server, zxid: at }),
+            Relation::Same | Relation::Recovered { .. } | Relation::Unrelated => None,
+        })
+    }
+}
+
 // ---- On an old member ----------------------------------------------------------------------------------------------
 
 impl Local {
-    /// The members that an operator has recovered from this server's history, according to their last announcements.
-    /// Each comes with the id of its new incarnation.
-    pub(crate) fn recovered_members(&self) -> impl Iterator<Item = (RecoveredMember, IncarnationId)> + '_ {
-        self.reported_members.keys().filter_map(|&server| {
-            let announced = self.links.provenance(server)?;
-            let ancestor = announced.recovered_from(&self.provenance)?;
-            Some((RecoveredMember { server, zxid: ancestor.zxid }, announced.lineage.incarnation_id?))
-        })
+    /// The members that an operator has recovered from this server's history, each with the id of its new incarnation.
+    pub(crate) fn recovered_members(&self) -> impl Iterator<Item = (ServerId, IncarnationId)> + '_ {
+        let recovered = self.relations().filter(|(_, _, relation)| matches!(relation, Relation::Recovered { .. }));
+        recovered.filter_map(|(server, other, _)| Some((server, other.lineage.incarnation_id?)))
     }
 
     /// Sets the clock. Ticks come many times a second, so a long gap shows that the process was frozen, for example in
@@ -90,17 +174,6 @@ impl Local {
         incarnation_id.is_some() && self.overruled.iter().any(|recovery| !overruled.contains(recovery))
     }
 
-    /// The member that was recovered by force while this server was out of service, if there is one. This server must
-    /// then take no part in elections, because a leader of the old history would roll back that member's writes.
-    pub(crate) fn defers_to(&self) -> Option<RecoveredMember> {
-        let is_electing = self.lost_leader_ms.is_some_and(|lost_ms| self.now_ms < lost_ms + OUTAGE_MS_MIN);
-        if self.is_serving() || is_electing {
-            return None;
-        }
-        let (member, _) = self.recovered_members().find(|(_, recovery)| !self.is_overruled(*recovery))?;
-        Some(member)
-    }
-
     /// Adopts the forced recoveries that another member announces as overruled. A server without a leader needs that,
     /// because it may have been down when the majority decided, and would otherwise defer to these recoveries for good.
     pub(crate) fn adopt_overruled(&mut self, announced: &Provenance) {
@@ -141,45 +214,5 @@ impl Local {
         let is_absent = |server| self.links.is_known_down(server) && others().any(votes);
         let is_expected = |server| self.reaches(server) || waited_ms < timing.start_wait_ms && !is_absent(server);
         others().any(|server| self.links.provenance(server).is_none() && is_expected(server))
-    }
-}
-
-// ---- On a recovered server -----------------------------------------------------------------------------------------
-
-impl Local {
-    /// The members that still have the history from which an operator has recovered this server, according to their
-    /// last announcements.
-    pub(crate) fn old_members(&self) -> impl Iterator<Item = OldMember> + '_ {
-        self.reported_members.keys().filter_map(|&server| {
-            let announced = self.links.provenance(server)?;
-            let ancestor = self.provenance.recovered_from(announced)?;
-            Some(OldMember { server, zxid: ancestor.zxid })
-        })
-    }
-
-    /// Whether the server that announces `other` waits for the operator because of this server's forced recovery. It
-    /// does so if it still has the history from before the recovery, and has not overruled the recovery. While it
-    /// waits, it takes no part in elections, so it cannot form a quorum against this server.
-    pub(crate) fn is_deferred_to_by(&self, other: &Provenance) -> bool {
-        self.provenance.recovered_from(other).is_some() && !other.has_overruled(self.provenance.lineage.incarnation_id)
-    }
-
-    /// An operator has recovered this server by force, believing that the other members were lost. Returns whether the
-    /// message of one of them proves that their majority is in fact still serving, so that this server has to halt.
-    /// That counts only until other servers have joined this one.
-    pub(crate) fn is_overruled_by(&self, old: &Notification) -> bool {
-        // The old members announce that they have kept serving despite our forced recovery. If their history has no
-        // incarnation id, they cannot record that in their log, and may forget it. One member's word is then not
-        // enough, and this server keeps running until a whole quorum says so.
-        let is_recorded = old.provenance.lineage.incarnation_id.is_some()
-            && old.provenance.has_overruled(self.provenance.lineage.incarnation_id);
-        self.expansion().is_some() && is_recorded
-    }
-
-    /// Whether this server was recovered by force and is still alone, while a member with the old history has a leader.
-    /// This server must then accept no writes, which would be lost. But it keeps running, so that the leader hears of
-    /// the recovery and overrules it.
-    pub(crate) fn awaits_overruling(&self) -> bool {
-        self.expansion().is_some() && self.old_members().any(|old| self.links.has_leader(old.server))
     }
 }

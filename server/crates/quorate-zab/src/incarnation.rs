@@ -32,7 +32,6 @@ use quorate_types::{IncarnationId, Role, ServerId, Zxid};
 use crate::leading::Leader;
 use crate::local::Local;
 use crate::message::{Notification, VotingStatus};
-use crate::output::Halt;
 use crate::provenance::Provenance;
 use crate::quorum::Configs;
 
@@ -84,41 +83,6 @@ impl Local {
         self.reported_members.keys().copied().filter(|server| self.is_foreign_server(*server)).collect()
     }
 
-    /// Handles a notification from a server of another incarnation. Returns the reason for which this server has to
-    /// halt, or `None` if it may keep running.
-    pub(crate) fn halt_among_foreign(&self, from: ServerId, foreign: &Notification, is_looking: bool) -> Option<Halt> {
-        let is_outnumbered = self.is_outnumbered_by(&foreign.provenance);
-        if let Some(ancestor) = foreign.provenance.recovered_from(&self.provenance) {
-            return is_outnumbered
-                .then_some(Halt::Superseded { recovered_at: ancestor.zxid, last: self.history.last() });
-        }
-        if let Some(ancestor) = self.provenance.recovered_from(&foreign.provenance) {
-            let is_overruled = is_outnumbered || self.is_overruled_by(foreign);
-            return is_overruled.then_some(Halt::Overruled { recovered_at: ancestor.zxid });
-        }
-        // A server whose log names it as the only member can lead without any vote. Ignoring its vote does not stop it,
-        // so it has to halt by itself when it meets another history.
-        if is_looking && self.has_other_history(foreign) || self.yields_to(from, foreign) {
-            return Some(Halt::OtherHistory { server: from });
-        }
-        is_outnumbered.then_some(Halt::OtherIncarnation)
-    }
-
-    /// Whether a quorum of the members is reachable and belongs to this `foreign` incarnation. One foreign server is
-    /// not enough, because it could be the one with the wrong disk. If this server is the only voter of its own log,
-    /// the quorum is counted among the members in its settings.
-    fn is_outnumbered_by(&self, foreign: &Provenance) -> bool {
-        let is_witness = |other: &Provenance| {
-            self.is_foreign(other) && !other.is_foreign_to(foreign) && !self.is_deferred_to_by(other)
-        };
-        let has_history = |server| self.links.is_up(server) && self.links.provenance(server).is_some_and(is_witness);
-        let is_sole_voter = self.configs.is_quorum(|server| server == self.me());
-        if is_sole_voter {
-            return Configs::of(self.config.founding.clone()).is_quorum(has_history);
-        }
-        self.configs.is_quorum(has_history)
-    }
-
     /// Strips the notification of a server from another incarnation of everything that could influence an election. The
     /// sender then looks like a server that has lost its disk: it neither leads nor votes, and reports no other
     /// members.
@@ -158,7 +122,7 @@ impl Leader {
         let others = || local.configs.servers().into_keys().filter(|server| *server != local.me());
         for server in others() {
             let is_connected = self.connection_with(server).is_some();
-            let is_recovered = local.recovered_members().any(|(member, _)| member.server == server);
+            let is_recovered = local.recovered_members().any(|(member, _)| member == server);
             let has_reported = is_connected || is_recovered;
             if !has_reported {
                 return None;

@@ -172,7 +172,7 @@ impl Local {
 
     /// Whether this server must not help a leader to a quorum now, not even itself: see `forced_recovery`.
     pub(crate) fn withholds_vote(&self) -> bool {
-        self.awaits_announcements() || self.defers_to().is_some() || self.awaits_overruling()
+        self.awaits_announcements() || self.waits_for_recovery()
     }
 
     /// Whether the log has a configuration, and `server` is not in [`Local::known_servers`]. Always `false` on an

@@ -1,7 +1,7 @@
 //! `Provenance`: what a server announces about the origin of its history, and what follows from two announcements.
 
 use alloc::vec::Vec;
-use quorate_types::{IncarnationId, TimelineId};
+use quorate_types::{IncarnationId, TimelineId, Zxid};
 
 use crate::lineage::{Ancestor, Lineage};
 
@@ -12,7 +12,29 @@ pub struct Provenance {
     pub timelines: Vec<TimelineId>,
 }
 
+/// How the history of another server relates to that of this one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Relation {
+    /// They are not known to differ.
+    Same,
+    /// An operator has recovered it by force from this history, up to the record `at`.
+    Recovered { at: Zxid },
+    /// An operator has recovered this history by force from it, up to the record `at`.
+    Old { at: Zxid },
+    /// It was founded separately.
+    Unrelated,
+}
+
 impl Provenance {
+    pub(crate) fn relation_of(&self, other: &Provenance) -> Relation {
+        match (other.recovered_from(self), self.recovered_from(other)) {
+            (Some(fork), _) => Relation::Recovered { at: fork.zxid },
+            (None, Some(fork)) => Relation::Old { at: fork.zxid },
+            (None, None) if self.is_foreign_to(other) => Relation::Unrelated,
+            (None, None) => Relation::Same,
+        }
+    }
+
     /// Whether the two servers are known to have different histories. The relation is symmetric.
     pub(crate) fn is_foreign_to(&self, other: &Provenance) -> bool {
         match (self.lineage.incarnation_id, other.lineage.incarnation_id) {
@@ -40,7 +62,7 @@ impl Provenance {
         })
     }
 
-    pub(crate) fn has_overruled(&self, recovery: Option<IncarnationId>) -> bool {
-        recovery.is_some_and(|id| self.lineage.overruled.contains(&id))
+    pub(crate) fn has_overruled(&self, recovered: &Provenance) -> bool {
+        recovered.lineage.incarnation_id.is_some_and(|id| self.lineage.overruled.contains(&id))
     }
 }

@@ -12,6 +12,7 @@ use crate::disk_queue::DiskQueue;
 use crate::election::Election;
 use crate::failure_detector::FailureDetector;
 use crate::following::Follower;
+use crate::forced_recovery::Standing;
 use crate::fsync_latency::FsyncLatency;
 use crate::history::History;
 use crate::input::{Input, Origin};
@@ -393,13 +394,13 @@ impl Zab {
         out: &mut Vec<Output>,
     ) -> Option<Transition> {
         let is_looking = matches!(self.state, State::Looking(_));
-        if let Some(halt) = self.local.halt_among_foreign(from, &notification, is_looking) {
+        if let Standing::Halts(halt) = self.local.standing_after(from, &notification, is_looking) {
             return Some(Transition::Halt(halt));
         }
         self.local.overrule_recoveries_if_serving();
         let transition = self.on_notification(from, self.local.without_influence(notification), out);
         let for_recovery = match self.state {
-            State::Leading(_) if self.local.defers_to().is_some() || self.local.awaits_overruling() => {
+            State::Leading(_) if self.local.waits_for_recovery() => {
                 Some(Transition::StepDown(StepDownCause::ForcedRecovery))
             }
             // A server that defers may go on joining a leader that has a quorum without it.
