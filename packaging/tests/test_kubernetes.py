@@ -266,8 +266,10 @@ def test_release_with_acls_is_upgraded_and_stays_operable(ensemble: Ensemble, re
     ensemble.quorate("create", "/private")
     ensemble.restrict("/private")
     ensemble.run("helm", "upgrade", "quorate", REPOSITORY / CHART, "--reuse-values")
-    ensemble.job("during")
+    # The job has the chart's own limit of attempts: running servers get the grant for its account after a minute.
+    ensemble.run("kubectl", "create", "job", "during", "--from=cronjob/quorate-backup")
     ensemble.wait_for(3)
+    ensemble.run("kubectl", "wait", "--for=condition=complete", "job/during", "--timeout=200s")
     # The servers keep running, so this upgrade has to keep their password.
     ensemble.install(values, 4)
     ensemble.job("after")
