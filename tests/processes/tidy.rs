@@ -275,6 +275,23 @@ fn release_workflow_runs_every_long_part() {
     assert_eq!(listed, defined);
 }
 
+/// A check that `tests/affected` misspells would be left out in silence.
+#[test]
+fn changes_affect_checks_that_exist() {
+    let affected_by = |files: &str| {
+        let script = ["-c", r#"eval "$0" | tests/affected | cut -d ' ' -f 1"#, files];
+        let output = Command::new("bash").args(script).current_dir(root()).output().unwrap();
+        String::from_utf8(output.stdout).unwrap()
+    };
+    assert_eq!(affected_by("echo clients/go/lock.go"), "generated-code\ngo\nprocesses\ntidy\n");
+    assert_eq!(affected_by("echo server/crates/quorate-zab/src/lib.rs"), "all\ntidy\n");
+
+    let script = fs::read_to_string(root().join("tests/run")).unwrap();
+    for name in affected_by("git ls-files").lines() {
+        assert!(["all", "most"].contains(&name) || script.contains(&format!("check {name} ")), "no check {name}");
+    }
+}
+
 #[test]
 fn api_has_one_error_reason_for_each_error_code() {
     assert_eq!(quorate_proto::v1::ErrorReason::Unspecified as usize, 0);
