@@ -3,7 +3,7 @@
 //! Each method has its own types for requests and responses, which `buf lint` checks. So one name serves for a
 //! method's variant in all enums.
 
-use prost_types::FileDescriptorSet;
+use prost_types::{FileDescriptorProto, FileDescriptorSet};
 
 struct Service {
     /// Such as `Znode`, for `ZnodeService`.
@@ -18,6 +18,8 @@ struct Method {
     variant: String,
     /// Such as `/quorate.v1.ZnodeService/Get`.
     path: String,
+    /// Whether its response has the field `header`.
+    has_header: bool,
 }
 
 pub fn generate(descriptors: &FileDescriptorSet) -> String {
@@ -41,12 +43,19 @@ fn services(descriptors: &FileDescriptorSet) -> Vec<Service> {
                 name: method.name().to_owned(),
                 variant: format!("Method::{name}({name}Method::{})", method.name()),
                 path: format!("/{}.{}/{}", file.package(), service.name(), method.name()),
+                has_header: has_header(file, &format!("{}Response", method.name())),
             });
             let methods = methods.collect();
             services.push(Service { name, methods });
         }
     }
     services
+}
+
+fn has_header(file: &FileDescriptorProto, response: &str) -> bool {
+    let response = file.message_type.iter().find(|message| message.name() == response);
+    let response = response.expect("a response is in the file of its service");
+    response.field.iter().any(|field| field.name() == "header" && field.type_name() == ".quorate.v1.ReplyHeader")
 }
 
 fn method_enum(services: &[Service], methods: &[&Method]) -> String {
@@ -108,7 +117,8 @@ fn response_decoder(methods: &[&Method]) -> String {
     )
 }
 
-fn message_traits(Method { name, variant, .. }: &Method) -> String {
+fn message_traits(Method { name, variant, has_header, .. }: &Method) -> String {
+    let header = if *has_header { "self.header" } else { "None" };
     let conversions = |kind: &str| {
         format!(
             "fn into_variant(self) -> {kind} {{
@@ -127,7 +137,13 @@ fn message_traits(Method { name, variant, .. }: &Method) -> String {
             {}
         }}
 
-        impl ResponseMessage for v1::{name}Response {{ {} }}",
+        impl ResponseMessage for v1::{name}Response {{
+            {}
+
+            fn reply_header(&self) -> Option<v1::ReplyHeader> {{
+                {header}
+            }}
+        }}",
         conversions("Request"),
         conversions("Response"),
     )

@@ -6,6 +6,7 @@
 //! generates these three enums from the services in the `.proto` files.
 
 pub mod framing;
+mod method_kind;
 pub mod transport;
 mod values;
 
@@ -13,6 +14,7 @@ use bytes::Bytes;
 use prost::{Message, Name};
 use tonic::Status;
 
+pub use self::method_kind::MethodKind;
 use crate::v1;
 
 include!(concat!(env!("OUT_DIR"), "/methods.rs"));
@@ -37,6 +39,9 @@ pub trait ResponseMessage: Message + Default + 'static {
     /// # Errors
     /// If the response is of another method.
     fn from_variant(any: Response) -> Result<Self, Status>;
+
+    /// Returns the field `header`, if the response has one.
+    fn reply_header(&self) -> Option<v1::ReplyHeader>;
 }
 
 fn of_another_method() -> Status {

@@ -104,7 +104,7 @@ impl Client {
     pub async fn open_raw(&self, timeout: Duration) -> Result<RawSession, Error> {
         let timeout_ms = u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX);
         let open = WireOperation::Open(v1::OpenRequest { timeout_ms });
-        let Response { zxid, reply } = self.without_session().execute(open, true, CallOptions::default()).await?;
+        let Response { zxid, reply } = self.without_session().execute(open, CallOptions::default()).await?;
         let WireReply::Open(opened) = reply else { return Err(Error::unexpected_reply()) };
         Ok(RawSession {
             credential: SessionCredential { session_id: opened.session_id, secret: opened.secret },
@@ -124,7 +124,7 @@ impl Client {
         let sent_at = Instant::now();
         let Response { zxid, reply } = tokio::select! {
             biased;
-            response = client.execute(keep_alive, false, CallOptions::default()) => response?,
+            response = client.execute(keep_alive, CallOptions::default()) => response?,
             kept = Box::pin(single_address::avoid_faulty_server(&self.core, session, sent_at)) => return Ok(kept),
         };
         self.core.keep_alive_latency.record(sent_at);
@@ -155,7 +155,7 @@ impl Client {
     /// itself after its earlier calls.
     async fn send_close(&self, session: &SessionCredential) -> Result<u64, Error> {
         let close = WireOperation::Close(v1::CloseRequest { session: Some(session.to_wire()) });
-        match self.execute(close, true, CallOptions::default()).await {
+        match self.execute(close, CallOptions::default()).await {
             Ok(Response { zxid, reply: WireReply::Close(_) }) => Ok(zxid),
             Ok(_) => Err(Error::unexpected_reply()),
             // An earlier attempt closed the session, or it expired. Either way it has ended.
@@ -373,14 +373,14 @@ async fn keep_alive(
                     at += interval;
                     silence.sleep_with_checks(at, interval / 4).await;
                     let options = CallOptions { timeout: Some(interval), ..CallOptions::default() };
-                    if let Err(error) = client.execute(keep_alive(), false, options).await {
+                    if let Err(error) = client.execute(keep_alive(), options).await {
                         silence.on_failure(&error);
                     }
                 }
             };
             let response = tokio::select! {
                 biased;
-                response = client.execute(keep_alive(), false, options) => response,
+                response = client.execute(keep_alive(), options) => response,
                 never = repeat => never,
                 never = bypass.run(interval, &mut touches) => match never {},
             };

@@ -5,14 +5,14 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::{Stream, StreamExt as _, TryFutureExt as _, stream};
+use futures_util::{FutureExt as _, Stream, StreamExt as _, TryFutureExt as _};
 use quorate_proto::rpc::transport::{Call, Requests, Transport};
-use quorate_proto::rpc::{Request, RequestMessage, framing};
+use quorate_proto::rpc::{Method, Request, RequestMessage, Response, ResponseMessage as _, framing};
 use tonic::Status;
 use tonic::codegen::http::header::AUTHORIZATION;
 use tonic::codegen::http::{HeaderMap, HeaderValue};
 
-use super::responses::Responses;
+use super::responses::{self, Responses};
 use crate::credentials::Credentials;
 use crate::credentials::token::Token;
 
@@ -30,7 +30,7 @@ const FORWARDED_FOR: &str = "quorate-forwarded-for";
 const TENANT: &str = "quorate-tenant";
 
 #[derive(Clone, Debug)]
-pub struct AuthorizedTransport {
+pub(crate) struct AuthorizedTransport {
     transport: Arc<dyn Transport>,
     token: Option<Token>,
     tenant: Option<HeaderValue>,
@@ -64,7 +64,20 @@ impl AuthorizedTransport {
         timeout: Duration,
         request: Q,
     ) -> impl Future<Output = Result<Q::Response, Status>> {
-        self.open(Some(timeout), stream::iter([request])).and_then(Responses::single)
+        let response = self.untyped_unary(Q::METHOD, timeout, request.into_variant());
+        response.map(|response| Q::Response::from_variant(response?))
+    }
+
+    /// As [`AuthorizedTransport::unary`], for code that is compiled once for all methods.
+    pub(crate) fn untyped_unary(
+        self,
+        method: Method,
+        timeout: Duration,
+        request: Request,
+    ) -> impl Future<Output = Result<Response, Status>> {
+        let requests = Box::new(SingleRequest(Some(request)));
+        let call = Call { method, metadata: self.metadata(), timeout: Some(timeout), requests };
+        self.transport.call(call).and_then(responses::single)
     }
 
     /// Starts a call of the method to which the requests belong.
@@ -104,6 +117,14 @@ impl AuthorizedTransport {
             metadata.insert(FORWARDED_FOR, address.clone());
         }
         metadata
+    }
+}
+
+struct SingleRequest(Option<Request>);
+
+impl Requests for SingleRequest {
+    fn poll_request(&mut self, _: &mut Context<'_>) -> Poll<Option<Request>> {
+        Poll::Ready(self.0.take())
     }
 }
 

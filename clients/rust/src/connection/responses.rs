@@ -5,7 +5,7 @@ use std::future::poll_fn;
 use std::marker::PhantomData;
 use std::task::{Context, Poll, ready};
 
-use quorate_proto::rpc::{ResponseMessage, transport};
+use quorate_proto::rpc::{Response, ResponseMessage, transport};
 use tonic::Status;
 
 pub(crate) struct Responses<R> {
@@ -29,10 +29,8 @@ impl<R: ResponseMessage> Responses<R> {
     }
 
     /// Receives the only message of a call, and its status.
-    pub(crate) async fn single(mut self) -> Result<R, Status> {
-        let response = self.message().await?.ok_or_else(|| Status::internal("the response has no message"))?;
-        poll_fn(|context| self.responses.poll_response(context)).await?;
-        Ok(response)
+    pub(crate) async fn single(self) -> Result<R, Status> {
+        R::from_variant(single(self.responses).await?)
     }
 
     /// Returns `None` after the last message.
@@ -44,6 +42,14 @@ impl<R: ResponseMessage> Responses<R> {
         let response = ready!(self.responses.poll_response(context))?;
         Poll::Ready(response.map(R::from_variant).transpose())
     }
+}
+
+/// As [`Responses::single`], for any method.
+pub(super) async fn single(mut responses: Box<dyn transport::Responses>) -> Result<Response, Status> {
+    let response = poll_fn(|context| responses.poll_response(context)).await?;
+    let response = response.ok_or_else(|| Status::internal("the response has no message"))?;
+    poll_fn(|context| responses.poll_response(context)).await?;
+    Ok(response)
 }
 
 impl<R> fmt::Debug for Responses<R> {

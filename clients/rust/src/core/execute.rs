@@ -57,12 +57,11 @@ impl Client {
     pub(crate) fn execute(
         &self,
         operation: WireOperation,
-        is_write: bool,
         options: CallOptions,
     ) -> impl Future<Output = Result<Response, Error>> + Send {
         match options.trace.as_ref().and_then(Span::begin) {
-            None => Either::Left(self.execute_untraced(operation, is_write, &options)),
-            Some(span) => Either::Right(self.execute_traced(span, operation, is_write, options)),
+            None => Either::Left(self.execute_untraced(operation, &options)),
+            Some(span) => Either::Right(self.execute_traced(span, operation, options)),
         }
     }
 
@@ -72,19 +71,18 @@ impl Client {
         &self,
         span: Span,
         operation: WireOperation,
-        is_write: bool,
         options: CallOptions,
     ) -> BoxFuture<'_, Result<Response, Error>> {
         Box::pin(async move {
-            let name = operation::name(&operation);
-            let rpc = operation::rpc(&operation);
+            let rpc = operation::method(&operation).path().trim_start_matches('/');
+            let name = rpc.rsplit('/').next();
             let options = CallOptions { trace: Some(span.context), ..options };
-            let response = self.execute_untraced(operation, is_write, &options).await;
+            let response = self.execute_untraced(operation, &options).await;
             let failed = response.as_ref().err().map(|error| error.reason().as_str());
             tracing::trace!(
                 target: "quorate::span",
                 span = name, kind = "client", parent = %span.parent, span_id = span.context.span_id,
-                began_ns = span.began_ns, failed, rpc.system.name = "grpc", rpc.method = rpc.as_str(),
+                began_ns = span.began_ns, failed, rpc.system.name = "grpc", rpc.method = rpc,
             );
             response
         })
@@ -95,10 +93,10 @@ impl Client {
     fn execute_untraced(
         &self,
         mut operation: WireOperation,
-        is_write: bool,
         options: &CallOptions,
     ) -> impl Future<Output = Result<Response, Error>> + Send + use<'_> {
         let deadline = self.core.deadline(options.timeout);
+        let is_write = operation::method(&operation).is_write();
         let has_own_request_id = options.request_id.is_some();
         self.root.add_to_request(&mut operation);
         let needs_request_id = is_write && !has_own_request_id && options.session.is_none();

@@ -1,5 +1,6 @@
 //! Operations and replies of the Channel RPC.
 
+use quorate_proto::rpc::{Method, SessionMethod, WatchMethod, ZnodeMethod};
 use quorate_proto::v1;
 use tokio::time::Instant;
 
@@ -33,44 +34,33 @@ pub(crate) fn options_mut(operation: &mut WireOperation) -> Option<&mut Option<v
     }
 }
 
-pub(crate) fn changes_znodes(operation: &WireOperation) -> bool {
-    use v1::channel_operation::Operation::{Create, Delete, Multi, SetAcl, SetData};
-    matches!(operation, Create(_) | Delete(_) | Multi(_) | SetAcl(_) | SetData(_))
-}
-
-/// Returns the name of the operation in the protocol.
-pub(crate) fn name(operation: &WireOperation) -> &'static str {
+/// Returns the method for a single operation of this kind.
+pub(crate) fn method(operation: &WireOperation) -> Method {
     match operation {
-        WireOperation::Get(_) => "Get",
-        WireOperation::SetData(_) => "SetData",
-        WireOperation::Create(_) => "Create",
-        WireOperation::Delete(_) => "Delete",
-        WireOperation::Exists(_) => "Exists",
-        WireOperation::ListChildren(_) => "ListChildren",
-        WireOperation::GetAcl(_) => "GetAcl",
-        WireOperation::SetAcl(_) => "SetAcl",
-        WireOperation::Multi(_) => "Multi",
-        WireOperation::MultiRead(_) => "MultiRead",
-        WireOperation::Sync(_) => "Sync",
-        WireOperation::GetEphemerals(_) => "GetEphemerals",
-        WireOperation::CountDescendants(_) => "CountDescendants",
-        WireOperation::CheckAccess(_) => "CheckAccess",
-        WireOperation::Watch(_) => "Watch",
-        WireOperation::Open(_) => "Open",
-        WireOperation::Close(_) => "Close",
-        WireOperation::KeepAlive(_) => "KeepAlive",
-        WireOperation::CancelWatch(_) => "CancelWatch",
+        WireOperation::Get(_) => Method::Znode(ZnodeMethod::Get),
+        WireOperation::SetData(_) => Method::Znode(ZnodeMethod::SetData),
+        WireOperation::Create(_) => Method::Znode(ZnodeMethod::Create),
+        WireOperation::Delete(_) => Method::Znode(ZnodeMethod::Delete),
+        WireOperation::Exists(_) => Method::Znode(ZnodeMethod::Exists),
+        WireOperation::ListChildren(_) => Method::Znode(ZnodeMethod::ListChildren),
+        WireOperation::GetAcl(_) => Method::Znode(ZnodeMethod::GetAcl),
+        WireOperation::SetAcl(_) => Method::Znode(ZnodeMethod::SetAcl),
+        WireOperation::Multi(_) => Method::Znode(ZnodeMethod::Multi),
+        WireOperation::MultiRead(_) => Method::Znode(ZnodeMethod::MultiRead),
+        WireOperation::Sync(_) => Method::Znode(ZnodeMethod::Sync),
+        WireOperation::GetEphemerals(_) => Method::Znode(ZnodeMethod::GetEphemerals),
+        WireOperation::CountDescendants(_) => Method::Znode(ZnodeMethod::CountDescendants),
+        WireOperation::CheckAccess(_) => Method::Znode(ZnodeMethod::CheckAccess),
+        WireOperation::Watch(_) | WireOperation::CancelWatch(_) => Method::Watch(WatchMethod::Watch),
+        WireOperation::Open(_) => Method::Session(SessionMethod::Open),
+        WireOperation::Close(_) => Method::Session(SessionMethod::Close),
+        WireOperation::KeepAlive(_) => Method::Session(SessionMethod::KeepAlive),
     }
 }
 
-/// Returns the RPC for a single operation of this kind.
-pub(crate) fn rpc(operation: &WireOperation) -> String {
-    let service = match operation {
-        WireOperation::Open(_) | WireOperation::Close(_) | WireOperation::KeepAlive(_) => "SessionService",
-        WireOperation::Watch(_) | WireOperation::CancelWatch(_) => "WatchService",
-        _ => "ZnodeService",
-    };
-    format!("quorate.v1.{service}/{}", name(operation))
+pub(crate) fn changes_znodes(operation: &WireOperation) -> bool {
+    let method = method(operation);
+    matches!(method, Method::Znode(_)) && method.is_write()
 }
 
 /// Whether the server answers this read at once: it has [`v1::Consistency::Local`], and needs no zxid, timeline or

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, TryFutureExt as _, stream};
-use quorate_proto::rpc::RequestMessage;
+use quorate_proto::rpc::{RequestMessage, ResponseMessage as _};
 use quorate_proto::v1;
 use tonic::Status;
 
@@ -26,22 +26,22 @@ pub(crate) async fn call(
     use {WireOperation as Op, WireReply as Reply};
     let call = Call { transport, timeout };
     let replying = match operation {
-        Op::Get(request) => call.send(request, Reply::Get, |it| it.header),
-        Op::SetData(request) => call.send(request, Reply::SetData, |it| it.header),
-        Op::Create(request) => call.send(request, Reply::Create, |it| it.header),
-        Op::Delete(request) => call.send(request, Reply::Delete, |it| it.header),
-        Op::Exists(request) => call.send(request, Reply::Exists, |it| it.header),
-        Op::ListChildren(request) => call.send(request, Reply::ListChildren, |it| it.header),
-        Op::GetAcl(request) => call.send(request, Reply::GetAcl, |it| it.header),
-        Op::SetAcl(request) => call.send(request, Reply::SetAcl, |it| it.header),
-        Op::Multi(request) => call.send(request, Reply::Multi, |it| it.header),
-        Op::MultiRead(request) => call.send(request, Reply::MultiRead, |it| it.header),
-        Op::Sync(request) => call.send(request, Reply::Sync, |it| it.header),
-        Op::GetEphemerals(request) => call.send(request, Reply::GetEphemerals, |it| it.header),
-        Op::CheckAccess(request) => call.send(request, Reply::CheckAccess, |it| it.header),
-        Op::CountDescendants(request) => call.send(request, Reply::CountDescendants, |it| it.header),
-        Op::Open(request) => call.send(request, Reply::Open, |it| it.header),
-        Op::Close(request) => call.send(request, Reply::Close, |it| it.header),
+        Op::Get(request) => call.send(request, Reply::Get),
+        Op::SetData(request) => call.send(request, Reply::SetData),
+        Op::Create(request) => call.send(request, Reply::Create),
+        Op::Delete(request) => call.send(request, Reply::Delete),
+        Op::Exists(request) => call.send(request, Reply::Exists),
+        Op::ListChildren(request) => call.send(request, Reply::ListChildren),
+        Op::GetAcl(request) => call.send(request, Reply::GetAcl),
+        Op::SetAcl(request) => call.send(request, Reply::SetAcl),
+        Op::Multi(request) => call.send(request, Reply::Multi),
+        Op::MultiRead(request) => call.send(request, Reply::MultiRead),
+        Op::Sync(request) => call.send(request, Reply::Sync),
+        Op::GetEphemerals(request) => call.send(request, Reply::GetEphemerals),
+        Op::CheckAccess(request) => call.send(request, Reply::CheckAccess),
+        Op::CountDescendants(request) => call.send(request, Reply::CountDescendants),
+        Op::Open(request) => call.send(request, Reply::Open),
+        Op::Close(request) => call.send(request, Reply::Close),
         Op::KeepAlive(request) => Box::pin(call.keep_alive(request)),
         Op::Watch(_) | Op::CancelWatch(_) => return Err(Status::unimplemented("watches need a stream")),
     };
@@ -60,14 +60,9 @@ struct Call {
 }
 
 impl Call {
-    fn send<Q: RequestMessage>(
-        self,
-        request: Q,
-        variant: fn(Q::Response) -> WireReply,
-        header: fn(&Q::Response) -> Option<v1::ReplyHeader>,
-    ) -> BoxFuture<'static, Replied> {
+    fn send<Q: RequestMessage>(self, request: Q, variant: fn(Q::Response) -> WireReply) -> BoxFuture<'static, Replied> {
         let replying = self.transport.unary(self.timeout, request);
-        Box::pin(replying.map_ok(move |reply| (header(&reply), variant(reply))))
+        Box::pin(replying.map_ok(move |reply| (reply.reply_header(), variant(reply))))
     }
 
     async fn keep_alive(self, request: v1::KeepAliveRequest) -> Replied {

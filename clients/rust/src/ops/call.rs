@@ -5,6 +5,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 
 use super::wire::Wire;
+use crate::dispatch::operation;
 use crate::{CallOptions, Client, Consistency, Error, RequestId, SessionCredential, ZxidBound};
 
 /// The operations of this module.
@@ -71,10 +72,12 @@ impl<O: Operation> Call<O> {
     /// # Errors
     /// See [`Error`].
     pub async fn send(self) -> Result<O::Output, Error> {
-        let response = self.client.execute(self.operation.into_wire(), O::WRITES, self.options).await?;
+        let operation = self.operation.into_wire();
+        let is_write = operation::method(&operation).is_write();
+        let response = self.client.execute(operation, self.options).await?;
         O::from_wire(response.reply, response.zxid).ok_or_else(|| {
             let error = Error::unexpected_reply();
-            if O::WRITES { error.of_sent_write() } else { error }
+            if is_write { error.of_sent_write() } else { error }
         })
     }
 }

@@ -4,11 +4,9 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use quorate_proto::v1;
-use tokio::time::Instant;
 
+use super::rpc::{self, Retries, RpcOperation};
 use super::status::Status;
-use crate::connection::authorized_transport::AuthorizedTransport;
-use crate::core::Core;
 use crate::{Caller, Client, Digest, Error, MemberSpec, Members, Reconfigured, WhoAmI};
 
 impl Client {
@@ -107,7 +105,7 @@ impl ClusterCall<GetStatus> {
     /// See [`Error`].
     #[doc(hidden)]
     pub async fn send_with_details(self) -> Result<(Status, StatusDetails), Error> {
-        let response = call(&self.client.core, self.operation, self.timeout).await?;
+        let response = rpc::send(&self.client, self.operation, self.timeout, Retries::Never).await?;
         let details = StatusDetails::from(&response);
         Ok((response.into(), details))
     }
@@ -120,7 +118,7 @@ impl ClusterCall<GetMembers> {
     /// See [`Error`].
     #[doc(hidden)]
     pub async fn send_with_low_disks(self) -> Result<(Members, Vec<u32>), Error> {
-        let response = call(&self.client.core, self.operation, self.timeout).await?;
+        let response = rpc::send(&self.client, self.operation, self.timeout, Retries::Never).await?;
         let low_disks = low_disks(&response.members);
         Ok((response.into(), low_disks))
     }
@@ -229,37 +227,18 @@ impl ClusterCall<TransferLeadership> {
     }
 }
 
-impl<O: wire::ClusterOperation> ClusterCall<O> {
+impl<O: RpcOperation> ClusterCall<O> {
     /// Sends the request.
     ///
     /// # Errors
     /// See [`Error`].
     pub async fn send(self) -> Result<O::Output, Error> {
-        call(&self.client.core, self.operation, self.timeout).await.map(O::output)
+        let response = rpc::send(&self.client, self.operation, self.timeout, Retries::Never).await?;
+        Ok(O::output(response, &self.client))
     }
 }
 
-async fn call<O: wire::ClusterOperation>(
-    core: &Core,
-    operation: O,
-    timeout: Option<Duration>,
-) -> Result<O::Response, Error> {
-    let deadline = core.deadline(timeout);
-    let connection = core.connection(deadline).await?;
-    let call = |transport: AuthorizedTransport| {
-        let remaining = deadline.saturating_duration_since(Instant::now());
-        let call = transport.unary(remaining, operation.clone().into_request());
-        core.await_reply(deadline, &connection, call)
-    };
-    let reply = core.call_with_token(deadline, &connection, call).await;
-    let reply =
-        reply.map_err(|error| if O::WRITES { error.of_sent_write().without_unsafe_retry_delay() } else { error });
-    let response = reply?;
-    core.call_connections().record_header(&connection, O::header(&response));
-    Ok(response)
-}
-
-impl<O: wire::ClusterOperation> IntoFuture for ClusterCall<O> {
+impl<O: RpcOperation> IntoFuture for ClusterCall<O> {
     type Output = Result<O::Output, Error>;
     type IntoFuture = BoxFuture<'static, Self::Output>;
 
@@ -313,95 +292,50 @@ pub struct GetIdentities;
 #[derive(Clone, Debug)]
 pub struct GetCaller;
 
-/// Seals the operations, since their conversion to the protocol is not part of the API.
-mod wire {
-    use quorate_proto::rpc::{RequestMessage, ResponseMessage};
-    use quorate_proto::v1;
-
-    pub trait ClusterOperation: Clone + Send + Sync + 'static {
-        type Request: RequestMessage<Response = Self::Response>;
-        type Response: ResponseMessage;
-        type Output: Send;
-
-        /// Whether the operation changes the ensemble.
-        const WRITES: bool;
-
-        fn into_request(self) -> Self::Request;
-
-        fn header(response: &Self::Response) -> Option<&v1::ReplyHeader>;
-
-        fn output(response: Self::Response) -> Self::Output;
-    }
-}
-
-impl wire::ClusterOperation for GetStatus {
+impl RpcOperation for GetStatus {
     type Request = v1::StatusRequest;
-    type Response = v1::StatusResponse;
     type Output = Status;
 
-    const WRITES: bool = false;
-
-    fn into_request(self) -> v1::StatusRequest {
+    fn into_request(self, _: &Client) -> Self::Request {
         v1::StatusRequest {}
     }
 
-    fn header(response: &v1::StatusResponse) -> Option<&v1::ReplyHeader> {
-        response.header.as_ref()
-    }
-
-    fn output(response: v1::StatusResponse) -> Status {
+    fn output(response: v1::StatusResponse, _: &Client) -> Status {
         response.into()
     }
 }
 
-impl wire::ClusterOperation for GetQuotaEnforcement {
+impl RpcOperation for GetQuotaEnforcement {
     type Request = v1::StatusRequest;
-    type Response = v1::StatusResponse;
     type Output = Option<bool>;
 
-    const WRITES: bool = false;
-
-    fn into_request(self) -> v1::StatusRequest {
+    fn into_request(self, _: &Client) -> Self::Request {
         v1::StatusRequest {}
     }
 
-    fn header(response: &v1::StatusResponse) -> Option<&v1::ReplyHeader> {
-        response.header.as_ref()
-    }
-
-    fn output(response: v1::StatusResponse) -> Option<bool> {
+    fn output(response: v1::StatusResponse, _: &Client) -> Option<bool> {
         response.enforces_quotas
     }
 }
 
-impl wire::ClusterOperation for GetMembers {
+impl RpcOperation for GetMembers {
     type Request = v1::MembersRequest;
-    type Response = v1::MembersResponse;
     type Output = Members;
 
-    const WRITES: bool = false;
-
-    fn into_request(self) -> v1::MembersRequest {
+    fn into_request(self, _: &Client) -> Self::Request {
         v1::MembersRequest {}
     }
 
-    fn header(response: &v1::MembersResponse) -> Option<&v1::ReplyHeader> {
-        response.header.as_ref()
-    }
-
-    fn output(response: v1::MembersResponse) -> Members {
+    fn output(response: v1::MembersResponse, _: &Client) -> Members {
         response.into()
     }
 }
 
-impl wire::ClusterOperation for Reconfigure {
+impl RpcOperation for Reconfigure {
     type Request = v1::ReconfigureRequest;
-    type Response = v1::ReconfigureResponse;
     type Output = Reconfigured;
 
-    const WRITES: bool = true;
-
-    fn into_request(self) -> v1::ReconfigureRequest {
+    fn into_request(self, _: &Client) -> Self::Request {
         use v1::reconfigure_request::Change;
         let change = match self.member_list {
             Some(members) => Change::Members(v1::MemberList { members }),
@@ -410,131 +344,85 @@ impl wire::ClusterOperation for Reconfigure {
         v1::ReconfigureRequest { change: Some(change), version: self.version }
     }
 
-    fn header(response: &v1::ReconfigureResponse) -> Option<&v1::ReplyHeader> {
-        response.header.as_ref()
-    }
-
-    fn output(response: v1::ReconfigureResponse) -> Reconfigured {
+    fn output(response: v1::ReconfigureResponse, _: &Client) -> Reconfigured {
         response.into()
     }
 }
 
-impl wire::ClusterOperation for TransferLeadership {
+impl RpcOperation for TransferLeadership {
     type Request = v1::TransferLeadershipRequest;
-    type Response = v1::TransferLeadershipResponse;
     type Output = u32;
 
-    const WRITES: bool = true;
-
-    fn into_request(self) -> v1::TransferLeadershipRequest {
+    fn into_request(self, _: &Client) -> Self::Request {
         v1::TransferLeadershipRequest { server_id: self.0 }
     }
 
-    fn header(response: &v1::TransferLeadershipResponse) -> Option<&v1::ReplyHeader> {
-        response.header.as_ref()
-    }
-
-    fn output(response: v1::TransferLeadershipResponse) -> u32 {
+    fn output(response: v1::TransferLeadershipResponse, _: &Client) -> u32 {
         response.leader_id
     }
 }
 
-impl wire::ClusterOperation for ListProviders {
+impl RpcOperation for ListProviders {
     type Request = v1::ListProvidersRequest;
-    type Response = v1::ListProvidersResponse;
     type Output = Vec<v1::Provider>;
 
-    const WRITES: bool = false;
-
-    fn into_request(self) -> v1::ListProvidersRequest {
+    fn into_request(self, _: &Client) -> Self::Request {
         v1::ListProvidersRequest {}
     }
 
-    fn header(_: &v1::ListProvidersResponse) -> Option<&v1::ReplyHeader> {
-        None
-    }
-
-    fn output(response: v1::ListProvidersResponse) -> Vec<v1::Provider> {
+    fn output(response: v1::ListProvidersResponse, _: &Client) -> Vec<v1::Provider> {
         response.providers
     }
 }
 
-impl wire::ClusterOperation for HasAuthFile {
+impl RpcOperation for HasAuthFile {
     type Request = v1::ListProvidersRequest;
-    type Response = v1::ListProvidersResponse;
     type Output = bool;
 
-    const WRITES: bool = false;
-
-    fn into_request(self) -> v1::ListProvidersRequest {
+    fn into_request(self, _: &Client) -> Self::Request {
         v1::ListProvidersRequest {}
     }
 
-    fn header(_: &v1::ListProvidersResponse) -> Option<&v1::ReplyHeader> {
-        None
-    }
-
-    fn output(response: v1::ListProvidersResponse) -> bool {
+    fn output(response: v1::ListProvidersResponse, _: &Client) -> bool {
         response.has_auth_file
     }
 }
 
-impl wire::ClusterOperation for GetDigest {
+impl RpcOperation for GetDigest {
     type Request = v1::DigestRequest;
-    type Response = v1::DigestResponse;
     type Output = Digest;
 
-    const WRITES: bool = false;
-
-    fn into_request(self) -> v1::DigestRequest {
+    fn into_request(self, _: &Client) -> Self::Request {
         v1::DigestRequest {}
     }
 
-    fn header(response: &v1::DigestResponse) -> Option<&v1::ReplyHeader> {
-        response.header.as_ref()
-    }
-
-    fn output(response: v1::DigestResponse) -> Digest {
+    fn output(response: v1::DigestResponse, _: &Client) -> Digest {
         response.into()
     }
 }
 
-impl wire::ClusterOperation for GetIdentities {
+impl RpcOperation for GetIdentities {
     type Request = v1::WhoAmIRequest;
-    type Response = v1::WhoAmIResponse;
     type Output = WhoAmI;
 
-    const WRITES: bool = false;
-
-    fn into_request(self) -> v1::WhoAmIRequest {
+    fn into_request(self, _: &Client) -> Self::Request {
         v1::WhoAmIRequest {}
     }
 
-    fn header(response: &v1::WhoAmIResponse) -> Option<&v1::ReplyHeader> {
-        response.header.as_ref()
-    }
-
-    fn output(response: v1::WhoAmIResponse) -> WhoAmI {
+    fn output(response: v1::WhoAmIResponse, _: &Client) -> WhoAmI {
         response.into()
     }
 }
 
-impl wire::ClusterOperation for GetCaller {
+impl RpcOperation for GetCaller {
     type Request = v1::WhoAmIRequest;
-    type Response = v1::WhoAmIResponse;
     type Output = Caller;
 
-    const WRITES: bool = false;
-
-    fn into_request(self) -> v1::WhoAmIRequest {
+    fn into_request(self, _: &Client) -> Self::Request {
         v1::WhoAmIRequest {}
     }
 
-    fn header(response: &v1::WhoAmIResponse) -> Option<&v1::ReplyHeader> {
-        response.header.as_ref()
-    }
-
-    fn output(response: v1::WhoAmIResponse) -> Caller {
+    fn output(response: v1::WhoAmIResponse, _: &Client) -> Caller {
         response.into()
     }
 }

@@ -1,12 +1,9 @@
 //! `ExplainAccess`: why a caller may or may not do something at a path.
 
-use std::time::Duration;
-
 use quorate_proto::v1;
 
-use super::rpc::{Reply, Rpc, RpcOperation};
+use super::rpc::{Rpc, RpcOperation};
 use crate::Client;
-use crate::connection::authorized_transport::AuthorizedTransport;
 use crate::dispatch::operation::raise_min_zxid;
 
 impl Client {
@@ -32,13 +29,15 @@ impl Rpc<ExplainAccess> {
 }
 
 impl RpcOperation for ExplainAccess {
+    type Request = v1::ExplainAccessRequest;
     type Output = v1::ExplainAccessResponse;
 
-    const WRITES: bool = false;
-
-    async fn call(mut self, client: &Client, transport: AuthorizedTransport, timeout: Duration) -> Reply<Self::Output> {
+    fn into_request(mut self, client: &Client) -> Self::Request {
         raise_min_zxid(&mut self.0.options, client.core.observed.min_zxid());
-        let response = transport.unary(timeout, self.0).await?;
-        Ok((response.header, response))
+        self.0
+    }
+
+    fn output(response: v1::ExplainAccessResponse, _: &Client) -> Self::Output {
+        response
     }
 }

@@ -6,9 +6,8 @@ use std::time::Duration;
 use quorate_proto::v1;
 use quorate_proto::v1::stream_changes_request::Since;
 
-use super::rpc::{Reply, Rpc, RpcOperation};
+use super::rpc::{Rpc, RpcOperation};
 use super::streamed::{Batch, LogProgress, OnProgress, Streamed};
-use crate::connection::authorized_transport::AuthorizedTransport;
 use crate::dispatch::operation::raise_min_zxid;
 use crate::{Author, CallOptions, Client, Error, Event, PointInTime, ZnodeKind};
 
@@ -165,14 +164,16 @@ pub struct History {
 }
 
 impl RpcOperation for ListChanges {
+    type Request = v1::ListChangesRequest;
     type Output = History;
 
-    const WRITES: bool = false;
-
-    async fn call(mut self, client: &Client, transport: AuthorizedTransport, timeout: Duration) -> Reply<History> {
+    fn into_request(mut self, client: &Client) -> Self::Request {
         raise_min_zxid(&mut self.request.options, client.core.observed.min_zxid());
-        let response = transport.unary(timeout, self.request).await?;
-        Ok((response.header, History::from_wire(response, client)))
+        self.request
+    }
+
+    fn output(response: v1::ListChangesResponse, client: &Client) -> History {
+        History::from_wire(response, client)
     }
 }
 

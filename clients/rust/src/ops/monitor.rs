@@ -4,9 +4,8 @@ use std::time::Duration;
 
 use quorate_proto::v1;
 
-use super::rpc::{Reply, Rpc, RpcOperation};
+use super::rpc::{Rpc, RpcOperation};
 use crate::Client;
-use crate::connection::authorized_transport::AuthorizedTransport;
 
 impl Client {
     /// Reads the figures of all servers, with their samples of the last `history`. Needs the scope `cluster:read`.
@@ -28,34 +27,44 @@ impl Client {
 }
 
 impl RpcOperation for v1::ListEventsRequest {
+    type Request = v1::ListEventsRequest;
     type Output = v1::ListEventsResponse;
 
-    const WRITES: bool = false;
+    fn into_request(self, _: &Client) -> Self::Request {
+        self
+    }
 
-    async fn call(self, _: &Client, transport: AuthorizedTransport, timeout: Duration) -> Reply<Self::Output> {
-        let response = transport.unary(timeout, self).await?;
-        Ok((response.header, response))
+    fn output(response: v1::ListEventsResponse, _: &Client) -> v1::ListEventsResponse {
+        response
     }
 }
 
 impl RpcOperation for v1::GetLoadRequest {
+    type Request = v1::GetLoadRequest;
     type Output = v1::GetLoadResponse;
 
-    const WRITES: bool = false;
+    fn into_request(self, _: &Client) -> Self::Request {
+        self
+    }
 
-    async fn call(self, _: &Client, transport: AuthorizedTransport, timeout: Duration) -> Reply<Self::Output> {
-        let response = transport.unary(timeout, self).await?;
-        Ok((response.header, response))
+    fn output(response: v1::GetLoadResponse, _: &Client) -> v1::GetLoadResponse {
+        response
     }
 }
 
 impl RpcOperation for v1::ListServersRequest {
+    type Request = v1::ListServersRequest;
     type Output = v1::ListServersResponse;
 
-    const WRITES: bool = false;
+    fn into_request(self, _: &Client) -> Self::Request {
+        self
+    }
 
-    async fn call(self, _: &Client, transport: AuthorizedTransport, timeout: Duration) -> Reply<Self::Output> {
-        let response = transport.unary(timeout, self).await?;
-        Ok((response.status.as_ref().and_then(|status| status.header), response))
+    fn header(response: &v1::ListServersResponse) -> Option<v1::ReplyHeader> {
+        response.status.as_ref()?.header
+    }
+
+    fn output(response: v1::ListServersResponse, _: &Client) -> v1::ListServersResponse {
+        response
     }
 }

@@ -62,8 +62,6 @@ pub struct Get(v1::GetRequest);
 
 impl Wire for Get {
     type Output = Znode;
-    const WRITES: bool = false;
-
     fn into_wire(self) -> WireOperation {
         WireOperation::Get(self.0)
     }
@@ -80,8 +78,6 @@ pub struct Exists(v1::ExistsRequest);
 
 impl Wire for Exists {
     type Output = Existence;
-    const WRITES: bool = false;
-
     fn into_wire(self) -> WireOperation {
         WireOperation::Exists(self.0)
     }
@@ -130,8 +126,6 @@ impl Call<ListChildren> {
 
 impl Wire for ListChildren {
     type Output = Children;
-    const WRITES: bool = false;
-
     fn into_wire(self) -> WireOperation {
         WireOperation::ListChildren(self.0)
     }
@@ -148,8 +142,6 @@ pub struct GetAcl(v1::GetAclRequest);
 
 impl Wire for GetAcl {
     type Output = ZnodeAcl;
-    const WRITES: bool = false;
-
     fn into_wire(self) -> WireOperation {
         WireOperation::GetAcl(self.0)
     }
@@ -166,8 +158,6 @@ pub struct Sync(v1::SyncRequest);
 
 impl Wire for Sync {
     type Output = Synced;
-    const WRITES: bool = false;
-
     fn into_wire(self) -> WireOperation {
         WireOperation::Sync(self.0)
     }
@@ -184,8 +174,6 @@ pub struct CheckAccess(v1::CheckAccessRequest);
 
 impl Wire for CheckAccess {
     type Output = Granted;
-    const WRITES: bool = false;
-
     fn into_wire(self) -> WireOperation {
         WireOperation::CheckAccess(self.0)
     }
@@ -210,8 +198,6 @@ impl Call<GetEphemerals> {
 
 impl Wire for GetEphemerals {
     type Output = Ephemerals;
-    const WRITES: bool = false;
-
     fn into_wire(self) -> WireOperation {
         WireOperation::GetEphemerals(self.0)
     }
@@ -228,8 +214,6 @@ pub struct CountDescendants(v1::CountDescendantsRequest);
 
 impl Wire for CountDescendants {
     type Output = Count;
-    const WRITES: bool = false;
-
     fn into_wire(self) -> WireOperation {
         WireOperation::CountDescendants(self.0)
     }
@@ -257,8 +241,6 @@ impl Call<MultiRead> {
 
 impl Wire for MultiRead {
     type Output = MultiReadReply;
-    const WRITES: bool = false;
-
     fn into_wire(self) -> WireOperation {
         WireOperation::MultiRead(self.0)
     }

@@ -4,9 +4,8 @@ use std::time::Duration;
 
 use quorate_proto::v1;
 
-use super::rpc::{Reply, Rpc, RpcOperation};
+use super::rpc::{Rpc, RpcOperation};
 use crate::Client;
-use crate::connection::authorized_transport::AuthorizedTransport;
 
 impl Client {
     /// Lists a page of the open sessions, sorted by id. Needs the scope `cluster:read`; in a tenant, `tenant:admin`.
@@ -102,26 +101,28 @@ pub struct SessionClient {
 }
 
 impl RpcOperation for ListSessions {
+    type Request = v1::ListSessionsRequest;
     type Output = SessionPage;
 
-    const WRITES: bool = false;
+    fn into_request(self, _: &Client) -> Self::Request {
+        self.0
+    }
 
-    async fn call(self, _: &Client, transport: AuthorizedTransport, timeout: Duration) -> Reply<SessionPage> {
-        let response = transport.unary(timeout, self.0).await?;
+    fn output(response: v1::ListSessionsResponse, _: &Client) -> SessionPage {
         let sessions = response.sessions.into_iter().map(listed_session).collect();
-        Ok((response.header, SessionPage { sessions, more: response.more, total: response.total }))
+        SessionPage { sessions, more: response.more, total: response.total }
     }
 }
 
 impl RpcOperation for EndSession {
+    type Request = v1::EndSessionRequest;
     type Output = ();
 
-    const WRITES: bool = true;
-
-    async fn call(self, _: &Client, transport: AuthorizedTransport, timeout: Duration) -> Reply<()> {
-        let response = transport.unary(timeout, self.0).await?;
-        Ok((response.header, ()))
+    fn into_request(self, _: &Client) -> Self::Request {
+        self.0
     }
+
+    fn output(_: v1::EndSessionResponse, _: &Client) {}
 }
 
 fn listed_session(session: v1::ListedSession) -> ListedSession {

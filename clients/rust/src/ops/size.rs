@@ -1,11 +1,8 @@
 //! `GetSize`: how much space a subtree takes, and which of its parts take the most.
 
-use std::time::Duration;
-
 use quorate_proto::v1;
 
-use super::rpc::{Reply, Rpc, RpcOperation};
-use crate::connection::authorized_transport::AuthorizedTransport;
+use super::rpc::{Rpc, RpcOperation};
 use crate::dispatch::operation::raise_min_zxid;
 use crate::{CallOptions, Client};
 
@@ -88,13 +85,16 @@ impl Size {
 }
 
 impl RpcOperation for GetSize {
+    type Request = v1::GetSizeRequest;
     type Output = SubtreeSize;
 
-    const WRITES: bool = false;
-
-    async fn call(mut self, client: &Client, transport: AuthorizedTransport, timeout: Duration) -> Reply<SubtreeSize> {
+    fn into_request(mut self, client: &Client) -> Self::Request {
         raise_min_zxid(&mut self.0.options, client.core.observed.min_zxid());
-        let v1::GetSizeResponse { header, total, unreadable, biggest } = transport.unary(timeout, self.0).await?;
+        self.0
+    }
+
+    fn output(response: v1::GetSizeResponse, client: &Client) -> SubtreeSize {
+        let v1::GetSizeResponse { header, total, unreadable, biggest } = response;
         let child = |v1::ChildSize { path, size, mostly_in }| ChildSize {
             path: client.root.to_client(path),
             size: Size::from_wire(size),
@@ -102,6 +102,6 @@ impl RpcOperation for GetSize {
         };
         let zxid = header.map_or(0, |header| header.zxid);
         let biggest = biggest.into_iter().map(child).collect();
-        Ok((header, SubtreeSize { zxid, total: Size::from_wire(total), unreadable, biggest }))
+        SubtreeSize { zxid, total: Size::from_wire(total), unreadable, biggest }
     }
 }

@@ -12,7 +12,7 @@ use quorate_proto::v1;
 use quorate_sync::Mutex;
 use v1::snapshot_response::Part;
 
-use super::rpc::{Reply, Rpc, RpcOperation};
+use super::rpc::{Rpc, RpcOperation};
 use crate::connection::authorized_transport::AuthorizedTransport;
 use crate::connection::responses::Responses;
 use crate::connection::{Connection, Unrepeatable};
@@ -52,14 +52,14 @@ impl Client {
 }
 
 impl RpcOperation for v1::ReportBackupRequest {
+    type Request = v1::ReportBackupRequest;
     type Output = ();
 
-    const WRITES: bool = false;
-
-    async fn call(self, _: &Client, transport: AuthorizedTransport, timeout: Duration) -> Reply<()> {
-        let response = transport.unary(timeout, self).await?;
-        Ok((response.header, ()))
+    fn into_request(self, _: &Client) -> Self::Request {
+        self
     }
+
+    fn output(_: v1::ReportBackupResponse, _: &Client) {}
 }
 
 /// Builder of a backup. Awaiting the builder starts the backup. See [`Client::snapshot`].

@@ -5,9 +5,8 @@ use std::time::Duration;
 
 use quorate_proto::v1;
 
-use super::rpc::{Reply, Rpc, RpcOperation};
+use super::rpc::{Rpc, RpcOperation};
 use crate::Client;
-use crate::connection::authorized_transport::AuthorizedTransport;
 
 impl Client {
     /// Reads the phase of the takeover, and what stands in its way. Needs the scope `cluster:read`.
@@ -37,46 +36,54 @@ impl Client {
 }
 
 impl RpcOperation for v1::GetTakeoverRequest {
+    type Request = v1::GetTakeoverRequest;
     type Output = v1::Takeover;
 
-    const WRITES: bool = false;
+    fn into_request(self, _: &Client) -> Self::Request {
+        self
+    }
 
-    async fn call(self, _: &Client, transport: AuthorizedTransport, timeout: Duration) -> Reply<v1::Takeover> {
-        let response = transport.unary(timeout, self).await?;
-        Ok((response.header, response.takeover.unwrap_or_default()))
+    fn output(response: v1::GetTakeoverResponse, _: &Client) -> v1::Takeover {
+        response.takeover.unwrap_or_default()
     }
 }
 
 impl RpcOperation for v1::TakeOverRequest {
+    type Request = v1::TakeOverRequest;
     /// The state after the call, and the time for which clients had to wait.
     type Output = (v1::Takeover, Duration);
 
-    const WRITES: bool = true;
+    fn into_request(self, _: &Client) -> Self::Request {
+        self
+    }
 
-    async fn call(self, _: &Client, transport: AuthorizedTransport, timeout: Duration) -> Reply<Self::Output> {
-        let response = transport.unary(timeout, self).await?;
-        Ok((response.header, (response.takeover.unwrap_or_default(), Duration::from_millis(response.paused_ms))))
+    fn output(response: v1::TakeOverResponse, _: &Client) -> Self::Output {
+        (response.takeover.unwrap_or_default(), Duration::from_millis(response.paused_ms))
     }
 }
 
 impl RpcOperation for v1::ReturnToZooKeeperRequest {
+    type Request = v1::ReturnToZooKeeperRequest;
     type Output = v1::Takeover;
 
-    const WRITES: bool = true;
+    fn into_request(self, _: &Client) -> Self::Request {
+        self
+    }
 
-    async fn call(self, _: &Client, transport: AuthorizedTransport, timeout: Duration) -> Reply<v1::Takeover> {
-        let response = transport.unary(timeout, self).await?;
-        Ok((response.header, response.takeover.unwrap_or_default()))
+    fn output(response: v1::ReturnToZooKeeperResponse, _: &Client) -> v1::Takeover {
+        response.takeover.unwrap_or_default()
     }
 }
 
 impl RpcOperation for v1::EndTakeoverRequest {
+    type Request = v1::EndTakeoverRequest;
     type Output = v1::Takeover;
 
-    const WRITES: bool = true;
+    fn into_request(self, _: &Client) -> Self::Request {
+        self
+    }
 
-    async fn call(self, _: &Client, transport: AuthorizedTransport, timeout: Duration) -> Reply<v1::Takeover> {
-        let response = transport.unary(timeout, self).await?;
-        Ok((response.header, response.takeover.unwrap_or_default()))
+    fn output(response: v1::EndTakeoverResponse, _: &Client) -> v1::Takeover {
+        response.takeover.unwrap_or_default()
     }
 }

@@ -5,9 +5,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use quorate_proto::v1;
 
-use self::wire::TenantOperation;
-use super::rpc::{self, Reply};
-use crate::connection::authorized_transport::AuthorizedTransport;
+use super::rpc::{self, Retries, RpcOperation};
 use crate::{Client, Error, Tenant, TenantLimits, TenantPage};
 
 impl Client {
@@ -162,18 +160,18 @@ impl TenantCall<RevokeTokens> {
     }
 }
 
-impl<O: TenantOperation> TenantCall<O> {
+impl<O: RpcOperation> TenantCall<O> {
     /// Sends the request.
     ///
     /// # Errors
     /// See [`Error`].
     pub async fn send(self) -> Result<O::Output, Error> {
-        let call = |transport, remaining| self.operation.clone().call(transport, remaining);
-        rpc::send(&self.client.core, self.timeout, O::WRITES, call).await
+        let response = rpc::send(&self.client, self.operation, self.timeout, Retries::WhileHarmless).await?;
+        Ok(O::output(response, &self.client))
     }
 }
 
-impl<O: TenantOperation> IntoFuture for TenantCall<O> {
+impl<O: RpcOperation> IntoFuture for TenantCall<O> {
     type Output = Result<O::Output, Error>;
     type IntoFuture = BoxFuture<'static, Self::Output>;
 
@@ -231,114 +229,106 @@ pub struct RevocationPage {
     pub next: Option<String>,
 }
 
-/// Seals the operations, since their conversion to the protocol is not part of the API.
-mod wire {
-    use std::time::Duration;
-
-    use super::{AuthorizedTransport, Reply};
-
-    pub trait TenantOperation: Clone + Send + Sync + 'static {
-        type Output: Send;
-
-        /// Whether the operation changes tenants or revokes tokens.
-        const WRITES: bool;
-
-        fn call(
-            self,
-            transport: AuthorizedTransport,
-            timeout: Duration,
-        ) -> impl Future<Output = Reply<Self::Output>> + Send;
-    }
-}
-
-impl TenantOperation for CreateTenant {
+impl RpcOperation for CreateTenant {
+    type Request = v1::CreateTenantRequest;
     type Output = Tenant;
 
-    const WRITES: bool = true;
+    fn into_request(self, _: &Client) -> Self::Request {
+        self.0
+    }
 
-    async fn call(self, transport: AuthorizedTransport, timeout: Duration) -> Reply<Tenant> {
-        let response = transport.unary(timeout, self.0).await?;
+    fn output(response: v1::CreateTenantResponse, _: &Client) -> Tenant {
         let mut tenant = Tenant::from(response.tenant.unwrap_or_default());
         tenant.warning = Some(response.warning).filter(|warning| !warning.is_empty());
-        Ok((response.header, tenant))
+        tenant
     }
 }
 
-impl TenantOperation for GetTenant {
+impl RpcOperation for GetTenant {
+    type Request = v1::GetTenantRequest;
     type Output = Tenant;
 
-    const WRITES: bool = false;
+    fn into_request(self, _: &Client) -> Self::Request {
+        self.0
+    }
 
-    async fn call(self, transport: AuthorizedTransport, timeout: Duration) -> Reply<Tenant> {
-        let response = transport.unary(timeout, self.0).await?;
-        Ok((response.header, response.tenant.unwrap_or_default().into()))
+    fn output(response: v1::GetTenantResponse, _: &Client) -> Tenant {
+        response.tenant.unwrap_or_default().into()
     }
 }
 
-impl TenantOperation for ListTenants {
+impl RpcOperation for ListTenants {
+    type Request = v1::ListTenantsRequest;
     type Output = TenantPage;
 
-    const WRITES: bool = false;
+    fn into_request(self, _: &Client) -> Self::Request {
+        self.0
+    }
 
-    async fn call(self, transport: AuthorizedTransport, timeout: Duration) -> Reply<TenantPage> {
-        let response = transport.unary(timeout, self.0).await?;
+    fn output(response: v1::ListTenantsResponse, _: &Client) -> TenantPage {
         let tenants = response.tenants.into_iter().map(Tenant::from).collect();
-        Ok((response.header, TenantPage { tenants, more: response.more }))
+        TenantPage { tenants, more: response.more }
     }
 }
 
-impl TenantOperation for UpdateTenant {
+impl RpcOperation for UpdateTenant {
+    type Request = v1::UpdateTenantRequest;
     type Output = Tenant;
 
-    const WRITES: bool = true;
+    fn into_request(self, _: &Client) -> Self::Request {
+        self.0
+    }
 
-    async fn call(self, transport: AuthorizedTransport, timeout: Duration) -> Reply<Tenant> {
-        let response = transport.unary(timeout, self.0).await?;
-        Ok((response.header, response.tenant.unwrap_or_default().into()))
+    fn output(response: v1::UpdateTenantResponse, _: &Client) -> Tenant {
+        response.tenant.unwrap_or_default().into()
     }
 }
 
-impl TenantOperation for DeleteTenant {
+impl RpcOperation for DeleteTenant {
+    type Request = v1::DeleteTenantRequest;
     type Output = ();
 
-    const WRITES: bool = true;
-
-    async fn call(self, transport: AuthorizedTransport, timeout: Duration) -> Reply<()> {
-        let response = transport.unary(timeout, self.0).await?;
-        Ok((response.header, ()))
+    fn into_request(self, _: &Client) -> Self::Request {
+        self.0
     }
+
+    fn output(_: v1::DeleteTenantResponse, _: &Client) {}
 }
 
-impl TenantOperation for RevokeLeakedToken {
+impl RpcOperation for RevokeLeakedToken {
+    type Request = v1::RevokeLeakedTokenRequest;
     type Output = String;
 
-    const WRITES: bool = true;
+    fn into_request(self, _: &Client) -> Self::Request {
+        v1::RevokeLeakedTokenRequest { token: self.0 }
+    }
 
-    async fn call(self, transport: AuthorizedTransport, timeout: Duration) -> Reply<String> {
-        let response = transport.unary(timeout, v1::RevokeLeakedTokenRequest { token: self.0 }).await?;
-        Ok((response.header, response.subject))
+    fn output(response: v1::RevokeLeakedTokenResponse, _: &Client) -> String {
+        response.subject
     }
 }
 
-impl TenantOperation for ListRevocations {
+impl RpcOperation for ListRevocations {
+    type Request = v1::ListRevocationsRequest;
     type Output = RevocationPage;
 
-    const WRITES: bool = false;
+    fn into_request(self, _: &Client) -> Self::Request {
+        self.0
+    }
 
-    async fn call(self, transport: AuthorizedTransport, timeout: Duration) -> Reply<RevocationPage> {
-        let response = transport.unary(timeout, self.0).await?;
+    fn output(response: v1::ListRevocationsResponse, _: &Client) -> RevocationPage {
         let next = Some(response.next).filter(|next| !next.is_empty());
-        Ok((response.header, RevocationPage { revocations: response.revocations, next }))
+        RevocationPage { revocations: response.revocations, next }
     }
 }
 
-impl TenantOperation for RevokeTokens {
+impl RpcOperation for RevokeTokens {
+    type Request = v1::RevokeTokensRequest;
     type Output = ();
 
-    const WRITES: bool = true;
-
-    async fn call(self, transport: AuthorizedTransport, timeout: Duration) -> Reply<()> {
-        let response = transport.unary(timeout, self.0).await?;
-        Ok((response.header, ()))
+    fn into_request(self, _: &Client) -> Self::Request {
+        self.0
     }
+
+    fn output(_: v1::RevokeTokensResponse, _: &Client) {}
 }

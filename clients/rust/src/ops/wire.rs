@@ -6,9 +6,6 @@ use crate::dispatch::operation::{WireOperation, WireReply};
 pub trait Wire: Send + 'static {
     type Output: Send;
 
-    /// Whether the operation changes data, so that sending it twice can do harm.
-    const WRITES: bool;
-
     fn into_wire(self) -> WireOperation;
 
     /// Returns `None` for a reply of another type.

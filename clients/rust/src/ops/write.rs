@@ -92,8 +92,6 @@ impl Call<Create> {
 
 impl Wire for Create {
     type Output = Created;
-    const WRITES: bool = true;
-
     fn into_wire(self) -> WireOperation {
         WireOperation::Create(self.0)
     }
@@ -137,8 +135,6 @@ impl Call<SetData> {
 
 impl Wire for SetData {
     type Output = Updated;
-    const WRITES: bool = true;
-
     fn into_wire(self) -> WireOperation {
         WireOperation::SetData(self.0)
     }
@@ -177,8 +173,6 @@ impl Call<Delete> {
 
 impl Wire for Delete {
     type Output = Deleted;
-    const WRITES: bool = true;
-
     fn into_wire(self) -> WireOperation {
         WireOperation::Delete(self.0)
     }
@@ -209,8 +203,6 @@ impl Call<SetAcl> {
 
 impl Wire for SetAcl {
     type Output = Updated;
-    const WRITES: bool = true;
-
     fn into_wire(self) -> WireOperation {
         WireOperation::SetAcl(self.0)
     }
@@ -275,8 +267,6 @@ impl Call<Multi> {
 
 impl Wire for Multi {
     type Output = MultiReply;
-    const WRITES: bool = true;
-
     fn into_wire(self) -> WireOperation {
         WireOperation::Multi(self.0)
     }

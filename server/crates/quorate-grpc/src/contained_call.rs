@@ -11,7 +11,6 @@ use quorate_net::panics::{Contained, Panicked, contain};
 use quorate_proto::rpc::Method;
 use tonic::Status;
 
-use super::deadline::idempotency_of;
 use super::error;
 use super::responses::{Answer, Outbound, ResponseStream, Responses};
 
@@ -28,7 +27,7 @@ pub(super) fn contain_call(
 }
 
 fn status(method: Method, panicked: Panicked) -> Status {
-    error::unanswered(&panicked.into(), idempotency_of(method))
+    error::unanswered(&panicked.into(), error::Idempotency::of_method(method))
 }
 
 struct ContainedStream {

@@ -49,36 +49,6 @@ fn parse(value: &HeaderValue) -> Result<Duration, Refusal> {
     }
 }
 
-/// Returns the effect of repeating a call that has ended without an answer.
-pub(super) fn idempotency_of(method: Method) -> Idempotency {
-    use quorate_proto::rpc::{
-        ClusterMethod as Cluster, LockMethod as Lock, MonitorMethod as Monitor, SessionMethod as Session,
-        TakeoverMethod as Takeover, TenantMethod as Tenant, WatchMethod as Watch, ZnodeMethod as Znode,
-    };
-    match method {
-        Method::Znode(Znode::Create | Znode::SetData | Znode::Delete | Znode::SetAcl | Znode::Multi)
-        | Method::Session(Session::Channel)
-        | Method::Cluster(Cluster::Reconfigure | Cluster::Restore)
-        | Method::Takeover(Takeover::TakeOver | Takeover::ReturnToZooKeeper | Takeover::EndTakeover)
-        | Method::Tenant(Tenant::CreateTenant | Tenant::UpdateTenant | Tenant::DeleteTenant)
-        | Method::Tenant(Tenant::RevokeTokens | Tenant::RevokeLeakedToken) => Idempotency::Write,
-        Method::Session(Session::Open | Session::Close | Session::EndSession)
-        | Method::Lock(Lock::Acquire | Lock::Release) => Idempotency::RepeatableWrite,
-        Method::Znode(Znode::Get | Znode::Exists | Znode::ListChildren | Znode::GetAcl | Znode::MultiRead)
-        | Method::Znode(Znode::StreamTree | Znode::Search | Znode::ListChanges | Znode::Sync | Znode::GetEphemerals)
-        | Method::Znode(Znode::CheckAccess | Znode::ExplainAccess | Znode::CountDescendants | Znode::GetSize)
-        | Method::Znode(Znode::StreamChanges)
-        | Method::Session(Session::KeepAlive | Session::Touch | Session::ListSessions)
-        | Method::Watch(Watch::Watch | Watch::Subscribe)
-        | Method::Lock(Lock::Renew | Lock::Observe)
-        | Method::Cluster(Cluster::Status | Cluster::Members | Cluster::TransferLeadership | Cluster::WhoAmI)
-        | Method::Cluster(Cluster::ListProviders | Cluster::Digest | Cluster::Snapshot | Cluster::ReportBackup)
-        | Method::Monitor(Monitor::ListServers | Monitor::GetLoad | Monitor::ListEvents)
-        | Method::Takeover(Takeover::GetTakeover)
-        | Method::Tenant(Tenant::GetTenant | Tenant::ListTenants | Tenant::ListRevocations) => Idempotency::Read,
-    }
-}
-
 pub(super) struct Deadline {
     sleep: Pin<Box<Sleep>>,
     idempotency: Idempotency,
@@ -87,7 +57,7 @@ pub(super) struct Deadline {
 impl Deadline {
     /// `method` is `None` for gRPC's standard services, which only read.
     pub(super) fn new(timeout: Duration, method: Option<Method>) -> Deadline {
-        let idempotency = method.map_or(Idempotency::Read, idempotency_of);
+        let idempotency = method.map_or(Idempotency::Read, Idempotency::of_method);
         Deadline { sleep: Box::pin(tokio::time::sleep(timeout)), idempotency }
     }
 

@@ -7,6 +7,7 @@ use std::borrow::Cow;
 use std::collections::HashMap;
 use std::time::Duration;
 
+use quorate_proto::rpc::{Method, MethodKind};
 use quorate_proto::v1;
 use quorate_runtime::published::Header;
 use quorate_types::{Code, Error, LeaderOp, Op, Request, Update, WriteOp, Zxid};
@@ -48,6 +49,15 @@ pub(super) enum Idempotency {
 }
 
 impl Idempotency {
+    /// For a call whose requests are not known.
+    pub(super) fn of_method(method: Method) -> Idempotency {
+        match method.kind() {
+            MethodKind::Read | MethodKind::Download => Idempotency::Read,
+            MethodKind::RepeatableWrite => Idempotency::RepeatableWrite,
+            MethodKind::Write => Idempotency::Write,
+        }
+    }
+
     pub(super) fn of(request: &Request) -> Idempotency {
         match request.op {
             Op::Leader(LeaderOp::Takeover(ref request)) if request.is_command() => Idempotency::Write,

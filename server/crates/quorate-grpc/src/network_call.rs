@@ -12,7 +12,7 @@ use futures_util::future::{Either, ready};
 use http::Version;
 use http::header::{CONTENT_TYPE, HeaderName, HeaderValue};
 use http_body::Frame;
-use quorate_proto::rpc::{ClusterMethod, Method, ZnodeMethod};
+use quorate_proto::rpc::{Method, MethodKind};
 use quorate_types::{Code, Error};
 use tonic::body::Body;
 
@@ -70,17 +70,9 @@ fn call_method(
     let mut link = NetworkLink::new(Arc::clone(&router.network));
     if parts.headers.contains_key(&RELAYED) {
         let is_relayed = stream_task::relay(&router.connection);
-        link.reads_ahead = is_relayed && is_download(method);
+        link.reads_ahead = is_relayed && method.kind() == MethodKind::Download;
     }
     router.start(method, parts.headers, timeout, Inbound::Network(link, body)).map(response_body::into_http)
-}
-
-/// A download cannot resume after a reset, and nothing piles up for it while it pauses.
-fn is_download(method: Method) -> bool {
-    matches!(
-        method,
-        Method::Znode(ZnodeMethod::StreamTree | ZnodeMethod::Search) | Method::Cluster(ClusterMethod::Snapshot)
-    )
 }
 
 /// Serves a path that is no method of Quorate's API.

@@ -1,7 +1,7 @@
 //! `Provenance`: what a server announces about the origin of its history, and what follows from two announcements.
 
 use alloc::vec::Vec;
-use quorate_types::{IncarnationId, TimelineId, Zxid};
+use quorate_types::{TimelineId, Zxid};
 
 use crate::lineage::{Ancestor, Lineage};
 

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_proto::v1;
 use tokio::time::{Instant, sleep, timeout_at};
+use tonic::Status;
 
 use crate::connection::authorized_transport::AuthorizedTransport;
 use crate::connection::{Connection, ConnectionManager};
@@ -11,8 +13,10 @@ use crate::core::TIMEOUT_MAX;
 use crate::core::execute::wait_before_retry;
 use crate::credentials::token::Token;
 use crate::dispatch::request::{no_reply_error, stall_error};
-use crate::ops::rpc::Reply;
 use crate::{Client, Error, Reason};
+
+/// The header and the content of a reply.
+type Reply<T> = Result<(Option<v1::ReplyHeader>, T), Status>;
 
 /// What the copies of a call change.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -110,11 +114,6 @@ impl<'a> Attempts<'a> {
                 connections.record_header(&connection, header.as_ref());
                 let zxid = header.map_or(0, |header| header.zxid);
                 return Ok(Answered { content, zxid, connection, token: token.take() });
-            }
-            Ok(Some(Err(status)))
-                if status.code() == tonic::Code::Unimplemented && status.message().contains("LockService") =>
-            {
-                Error::new(Reason::Unimplemented, "this server has no LockService: update the servers")
             }
             Ok(Some(Err(status))) => connection.mark_if_unapplied(status.into()),
             Ok(None) if Instant::now() < deadline => stall_error(),

@@ -135,7 +135,7 @@ impl Metrics {
         let help = "Znodes whose soft or hard quota is exceeded";
         registry.register("quotas_exceeded", help, quotas_exceeded.clone());
         Metrics {
-            requests: OPS.map(|op| requests.get_or_create(&OpLabel { op }).clone()),
+            requests: OPS.map(|(op, _)| requests.get_or_create(&OpLabel { op }).clone()),
             replies: results.map(|result| replies.get_or_create(&ResultLabel { result }).clone()).collect(),
             call_seconds: histogram_of_seconds(&mut registry, "call_duration", "Duration of unary calls", 50e-6),
             log_batch_records: histogram(

@@ -2,46 +2,46 @@
 
 use quorate_types::{LeaderOp, LocalOp, Op, ReadOp, TakeoverRequest, Update, WriteOp};
 
-/// Names of operations. [`op_index`] returns the index of an operation's name.
-pub(super) const OPS: [&str; 34] = [
-    "create",
-    "delete",
-    "set_data",
-    "set_acl",
-    "check",
-    "multi",
-    "delete_tree",
-    "get",
-    "exists",
-    "children",
-    "get_acl",
-    "ephemerals",
-    "count_descendants",
-    "multi_read",
-    "sync",
-    "session",
-    "watch",
-    "stream_tree",
-    "status",
-    "members",
-    "reconfigure",
-    "transfer_leadership",
-    "snapshot",
-    "restore",
-    "check_access",
-    "change_tenant",
-    "tenants",
-    "search",
-    "history",
-    "list_sessions",
-    "end_session",
-    "takeover",
-    "follow_zookeeper",
-    "size",
+/// The name of each operation, and what it does with znodes. [`op_index`] returns an operation's row.
+pub(super) const OPS: [(&str, Option<Access>); 34] = [
+    ("create", Some(Access::Write)),
+    ("delete", Some(Access::Write)),
+    ("set_data", Some(Access::Write)),
+    ("set_acl", Some(Access::Write)),
+    ("check", Some(Access::Write)),
+    ("multi", Some(Access::Write)),
+    ("delete_tree", Some(Access::Write)),
+    ("get", Some(Access::Read)),
+    ("exists", Some(Access::Read)),
+    ("children", Some(Access::Read)),
+    ("get_acl", Some(Access::Read)),
+    ("ephemerals", None),
+    ("count_descendants", Some(Access::Read)),
+    ("multi_read", Some(Access::Read)),
+    ("sync", None),
+    ("session", None),
+    ("watch", Some(Access::Read)),
+    ("stream_tree", Some(Access::Read)),
+    ("status", None),
+    ("members", None),
+    ("reconfigure", None),
+    ("transfer_leadership", None),
+    ("snapshot", None),
+    ("restore", None),
+    ("check_access", Some(Access::Read)),
+    ("change_tenant", None),
+    ("tenants", None),
+    ("search", Some(Access::Read)),
+    ("history", Some(Access::Read)),
+    ("list_sessions", None),
+    ("end_session", None),
+    ("takeover", None),
+    ("follow_zookeeper", None),
+    ("size", Some(Access::Read)),
 ];
 
 pub(crate) fn op_name(index: usize) -> &'static str {
-    OPS[index]
+    OPS[index].0
 }
 
 /// What an operation does with znodes.
@@ -53,12 +53,7 @@ pub(crate) enum Access {
 
 /// `None` for operations on sessions and on the ensemble, and for those that name no znode.
 pub(crate) fn access_of(index: usize) -> Option<Access> {
-    match op_name(index) {
-        "create" | "delete" | "set_data" | "set_acl" | "check" | "multi" | "delete_tree" => Some(Access::Write),
-        "get" | "exists" | "children" | "get_acl" | "count_descendants" | "multi_read" | "watch" | "stream_tree"
-        | "check_access" | "search" | "history" | "size" => Some(Access::Read),
-        _ => None,
-    }
+    OPS[index].1
 }
 
 pub(crate) fn op_index(op: &Op) -> usize {
