@@ -316,8 +316,7 @@ type SnapshotRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Required freshness of the state, as for a read.
 	Options *RequestOptions `protobuf:"bytes,1,opt,name=options,proto3" json:"options,omitempty"`
-	// Include the id of the timeline, which programs of the first release cannot read. The digest is then that of
-	// ClusterService.Digest. A restore ignores the id.
+	// Include the id of the timeline. The digest is then that of ClusterService.Digest. A restore ignores the id.
 	WithTimeline  bool `protobuf:"varint,2,opt,name=with_timeline,json=withTimeline,proto3" json:"with_timeline,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1211,7 +1210,7 @@ type StatusResponse struct {
 	// empty disks. No ids if this server does not wait for founding members.
 	AwaitedIds []uint32 `protobuf:"varint,13,rep,packed,name=awaited_ids,json=awaitedIds,proto3" json:"awaited_ids,omitempty"`
 	// Whether the leader rejects writes that exceed hard limits of quotas, which depends on its settings. Absent if the
-	// server knows no leader, or follows a server of the first release.
+	// server knows no leader.
 	EnforcesQuotas *bool `protobuf:"varint,14,opt,name=enforces_quotas,json=enforcesQuotas,proto3,oneof" json:"enforces_quotas,omitempty"`
 	// The server's wall clock, in milliseconds since 1970.
 	TimeMs uint64 `protobuf:"varint,15,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
@@ -1220,8 +1219,7 @@ type StatusResponse struct {
 	ConnectionFailures []*ConnectionFailure `protobuf:"bytes,16,rep,name=connection_failures,json=connectionFailures,proto3" json:"connection_failures,omitempty"`
 	// The commit from which the server program was built, in hexadecimal; empty if it is not known.
 	Commit string `protobuf:"bytes,17,opt,name=commit,proto3" json:"commit,omitempty"`
-	// Who cannot reach whom, as far as this server and the servers that it reaches report it. Servers of earlier releases
-	// report nothing.
+	// Who cannot reach whom, as far as this server and the servers that it reaches report it.
 	CutLinks []*CutLink `protobuf:"bytes,18,rep,name=cut_links,json=cutLinks,proto3" json:"cut_links,omitempty"`
 	// Unused.
 	NewTenantClaims []string `protobuf:"bytes,19,rep,name=new_tenant_claims,json=newTenantClaims,proto3" json:"new_tenant_claims,omitempty"`

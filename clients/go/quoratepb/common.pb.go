@@ -430,10 +430,9 @@ type ReplyHeader struct {
 	// The last txn that the server had applied. A later request with this zxid as `min_zxid` sees at least this state.
 	Zxid uint64 `protobuf:"varint,5,opt,name=zxid,proto3" json:"zxid,omitempty"`
 	// The timeline in which the response's zxids are valid: a random number that differs between ensembles,
-	// and changes when a backup is restored. 0 while the ensemble has servers of the first release.
+	// and changes when a backup is restored. 0 until the leader has chosen it.
 	TimelineId uint64 `protobuf:"fixed64,6,opt,name=timeline_id,json=timelineId,proto3" json:"timeline_id,omitempty"`
-	// Servers of the first release send zxids without a `timeline_id`. Up to this one, such zxids are valid in this
-	// timeline.
+	// Up to this one, zxids that a client has got without a `timeline_id` are valid in this timeline.
 	UnnamedZxid   uint64 `protobuf:"varint,7,opt,name=unnamed_zxid,json=unnamedZxid,proto3" json:"unnamed_zxid,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

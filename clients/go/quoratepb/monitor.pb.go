@@ -33,7 +33,7 @@ const (
 	AbsenceReason_ABSENCE_REASON_DOWN AbsenceReason = 1
 	// There is no connection to the server, but it may run.
 	AbsenceReason_ABSENCE_REASON_CUT_OFF AbsenceReason = 2
-	// The server runs a release that cannot report. That is no fault.
+	// Not sent.
 	AbsenceReason_ABSENCE_REASON_OLDER_RELEASE AbsenceReason = 3
 	// The server has not answered in time, or is not a member yet.
 	AbsenceReason_ABSENCE_REASON_NO_ANSWER AbsenceReason = 4
@@ -363,9 +363,9 @@ type ServerFigures struct {
 	Repairs uint32 `protobuf:"varint,18,opt,name=repairs,proto3" json:"repairs,omitempty"`
 	// The members that this server last saw with data from another founding of an ensemble with the same name.
 	ForeignIds []uint32 `protobuf:"varint,19,rep,packed,name=foreign_ids,json=foreignIds,proto3" json:"foreign_ids,omitempty"`
-	// Who waits for memory, who holds it, and who was closed. Absent in earlier releases.
+	// Who waits for memory, who holds it, and who was closed.
 	Pool *PoolFigures `protobuf:"bytes,20,opt,name=pool,proto3" json:"pool,omitempty"`
-	// The founding that the server's data is from. Absent while the server is amnesiac, and for data of older releases.
+	// The founding that the server's data is from. Absent while the server is amnesiac, and for data without one.
 	FoundingId *uint64 `protobuf:"fixed64,21,opt,name=founding_id,json=foundingId,proto3,oneof" json:"founding_id,omitempty"`
 	// The time of the last txn that the server has applied, in milliseconds since 1970; 0 if it is not known.
 	LastTxnMs int64 `protobuf:"varint,22,opt,name=last_txn_ms,json=lastTxnMs,proto3" json:"last_txn_ms,omitempty"`
@@ -373,7 +373,7 @@ type ServerFigures struct {
 	Recoveries []*Recovery `protobuf:"bytes,23,rep,name=recoveries,proto3" json:"recoveries,omitempty"`
 	// Present while the server fails to join its leader again and again.
 	FailedJoins *FailedJoins `protobuf:"bytes,24,opt,name=failed_joins,json=failedJoins,proto3" json:"failed_joins,omitempty"`
-	// A snapshot or the log is damaged, and no new snapshot has replaced it yet. Absent in earlier releases.
+	// A snapshot or the log is damaged, and no new snapshot has replaced it yet.
 	FilesUnrepaired *bool `protobuf:"varint,25,opt,name=files_unrepaired,json=filesUnrepaired,proto3,oneof" json:"files_unrepaired,omitempty"`
 	// The newest txn whose copy in memory was found damaged, so that the server has sent it from its log.
 	DamagedTxnZxid *uint64 `protobuf:"varint,26,opt,name=damaged_txn_zxid,json=damagedTxnZxid,proto3,oneof" json:"damaged_txn_zxid,omitempty"`
@@ -383,16 +383,15 @@ type ServerFigures struct {
 	ForeignOutsiderIds []uint32 `protobuf:"varint,28,rep,packed,name=foreign_outsider_ids,json=foreignOutsiderIds,proto3" json:"foreign_outsider_ids,omitempty"`
 	// The voters that are missing in the server's settings, if it would need them after the loss of its disk.
 	UnlistedVoterIds []uint32 `protobuf:"varint,29,rep,packed,name=unlisted_voter_ids,json=unlistedVoterIds,proto3" json:"unlisted_voter_ids,omitempty"`
-	// Whose tokens the server accepts. Absent in earlier releases.
+	// Whose tokens the server accepts.
 	TokenIssuers *TokenIssuers `protobuf:"bytes,30,opt,name=token_issuers,json=tokenIssuers,proto3" json:"token_issuers,omitempty"`
 	// The long-lived tokens in use at this server that expire within two weeks, the earliest first; at most 20.
 	ExpiringTokens []*ExpiringToken `protobuf:"bytes,31,rep,name=expiring_tokens,json=expiringTokens,proto3" json:"expiring_tokens,omitempty"`
-	// Absent if the server has seen no election or handover since its start, and in earlier releases.
+	// Absent if the server has seen no election or handover since its start.
 	LastElection *Election `protobuf:"bytes,32,opt,name=last_election,json=lastElection,proto3" json:"last_election,omitempty"`
-	// The time of the oldest state in the history in memory, in milliseconds since 1970; 0 if it has all states. Absent
-	// in earlier releases.
+	// The time of the oldest state in the history in memory, in milliseconds since 1970; 0 if it has all states.
 	HistorySinceMs *int64 `protobuf:"varint,33,opt,name=history_since_ms,json=historySinceMs,proto3,oneof" json:"history_since_ms,omitempty"`
-	// The same for the log on disk. Absent while the log has no snapshot to start from, and in earlier releases.
+	// The same for the log on disk. Absent while the log has no snapshot to start from.
 	DiskHistorySinceMs *int64 `protobuf:"varint,34,opt,name=disk_history_since_ms,json=diskHistorySinceMs,proto3,oneof" json:"disk_history_since_ms,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
@@ -931,7 +930,7 @@ type Recovery struct {
 	OldId uint32 `protobuf:"varint,2,opt,name=old_id,json=oldId,proto3" json:"old_id,omitempty"`
 	// The last txn of the old data that the recovered data has.
 	Zxid uint64 `protobuf:"varint,3,opt,name=zxid,proto3" json:"zxid,omitempty"`
-	// False if the server with the data from before runs an earlier release, which does not wait for the operator.
+	// Always true.
 	OldCanWait    bool `protobuf:"varint,4,opt,name=old_can_wait,json=oldCanWait,proto3" json:"old_can_wait,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -97,7 +97,7 @@ type Tenant struct {
 	Usage *TenantUsage `protobuf:"bytes,4,opt,name=usage,proto3" json:"usage,omitempty"`
 	// The txn that last changed the state or the limits.
 	Mzxid uint64 `protobuf:"varint,5,opt,name=mzxid,proto3" json:"mzxid,omitempty"`
-	// The memory that it takes besides its data. Absent if the server has an earlier release.
+	// The memory that it takes besides its data.
 	Overhead      *TenantOverhead `protobuf:"bytes,6,opt,name=overhead,proto3" json:"overhead,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -391,7 +391,7 @@ func (x *WatchCreate) GetOptions() *RequestOptions {
 
 // With this message, a watch ends before a txn that changes which of its znodes the caller may read, and it cannot
 // resume across such a txn. The error is NO_AUTH if the caller may not read the watched znode now. Otherwise it is
-// COMPACTED: start again with the present state. Older servers ignore the message.
+// COMPACTED: start again with the present state.
 type WatchAccess struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Refuse the watch with NO_AUTH, instead of starting it with `WatchCreated.denied`.

@@ -133,7 +133,7 @@ func (NeededChanges) EnumDescriptor() ([]byte, []int) {
 type AuthorKind int32
 
 const (
-	// The txn names no author: the leader's setting `record_authors` was off, or not all servers supported it yet.
+	// The txn names no author: the leader's setting `record_authors` was off.
 	AuthorKind_AUTHOR_KIND_UNSPECIFIED AuthorKind = 0
 	// A caller whose token, certificate or SASL login has proved the identity.
 	AuthorKind_AUTHOR_KIND_VERIFIED AuthorKind = 1
@@ -1229,16 +1229,13 @@ type StreamTreeRequest struct {
 	// Stream the tree as it was. The caller gets the znodes that it could read then and may read now. The call fails with
 	// COMPACTED if the server's history does not reach back that far. Default: the present tree.
 	//
-	// Servers up to 0.1.5 ignore this, and answer for the present. So accept neither znodes nor the error NO_NODE unless
-	// the first response repeats this field.
-	//
 	// Types that are valid to be assigned to At:
 	//
 	//	*StreamTreeRequest_AtZxid
 	//	*StreamTreeRequest_AtTimeMs
 	At isStreamTreeRequest_At `protobuf_oneof:"at"`
 	// If the history in memory does not reach back to `at`, read the state from the log on disk. That takes seconds, and
-	// responses with `progress` come first. Servers up to 0.1.6 ignore this.
+	// responses with `progress` come first.
 	FromDisk bool `protobuf:"varint,8,opt,name=from_disk,json=fromDisk,proto3" json:"from_disk,omitempty"`
 	// Default: none.
 	Options       *RequestOptions `protobuf:"bytes,15,opt,name=options,proto3,oneof" json:"options,omitempty"`
@@ -1744,8 +1741,7 @@ type SearchResponse struct {
 	// Set in the last message if there are more matches than the limit.
 	Truncated bool `protobuf:"varint,4,opt,name=truncated,proto3" json:"truncated,omitempty"`
 	// In the last message of a search that is not truncated: the number of znodes that were not searched, with their
-	// descendants, because the caller may not read them. A search that begins further down may find more. Servers up to
-	// 0.1.5 always send 0.
+	// descendants, because the caller may not read them. A search that begins further down may find more.
 	Unreadable    uint64 `protobuf:"varint,5,opt,name=unreadable,proto3" json:"unreadable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2003,24 +1999,20 @@ type ListChangesResponse struct {
 	NextBeforeZxid *uint64 `protobuf:"varint,4,opt,name=next_before_zxid,json=nextBeforeZxid,proto3,oneof" json:"next_before_zxid,omitempty"`
 	// Not 0 if the page ends within the txn `next_before_zxid`.
 	NextBeforeIndex uint32 `protobuf:"varint,5,opt,name=next_before_index,json=nextBeforeIndex,proto3" json:"next_before_index,omitempty"`
-	// Whether descendants are included. Servers up to 0.1.4 ignore `recursive` in the request, and leave this false.
+	// Whether descendants are included.
 	Recursive bool `protobuf:"varint,6,opt,name=recursive,proto3" json:"recursive,omitempty"`
-	// For each of `changes`, the time of its txn on the leader's clock, in milliseconds since the Unix epoch. Servers up
-	// to 0.1.4 send none.
+	// For each of `changes`, the time of its txn on the leader's clock, in milliseconds since the Unix epoch.
 	TimesMs []int64 `protobuf:"varint,7,rep,packed,name=times_ms,json=timesMs,proto3" json:"times_ms,omitempty"`
-	// For each of `changes`, who has made its txn. Servers up to 0.1.5 send none.
+	// For each of `changes`, who has made its txn.
 	Authors []*Author `protobuf:"bytes,8,rep,name=authors,proto3" json:"authors,omitempty"`
 	// For each of `changes`, the kind of its znode; never a sequential mode. UNSPECIFIED if the server has read the change
 	// from its log at its start. A container with `keep_value` is PERSISTENT if it has data before or after the change.
-	// Servers up to 0.1.5 send none.
 	Modes []CreateMode `protobuf:"varint,9,rep,packed,name=modes,proto3,enum=quorate.v1.CreateMode" json:"modes,omitempty"`
-	// About the time of the txn `since_zxid`, in milliseconds since the Unix epoch; 0 if there is none. Servers up to
-	// 0.1.6 send none.
+	// About the time of the txn `since_zxid`, in milliseconds since the Unix epoch; 0 if there is none.
 	SinceTimeMs *int64 `protobuf:"varint,10,opt,name=since_time_ms,json=sinceTimeMs,proto3,oneof" json:"since_time_ms,omitempty"`
 	// The history in memory ends at `since_zxid`, but StreamChanges may find earlier changes on disk.
 	MayContinueOnDisk bool `protobuf:"varint,11,opt,name=may_continue_on_disk,json=mayContinueOnDisk,proto3" json:"may_continue_on_disk,omitempty"`
-	// For each of `changes`, whether its txn has also changed znodes that are not at or below `path`. Servers up to 0.1.6
-	// send none.
+	// For each of `changes`, whether its txn has also changed znodes that are not at or below `path`.
 	ReachesOutside []bool `protobuf:"varint,12,rep,packed,name=reaches_outside,json=reachesOutside,proto3" json:"reaches_outside,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache

@@ -71,8 +71,7 @@ type ZnodeServiceClient interface {
 	// Lists the changes of a znode or a subtree that the server's history still has, newest first. The history is the one
 	// from which watches resume. Needs READ on the znode, now and at the time of each change.
 	ListChanges(ctx context.Context, in *ListChangesRequest, opts ...grpc.CallOption) (*ListChangesResponse, error)
-	// Streams the pages of ListChanges, and can go on with older changes from the server's log. Servers up to 0.1.6 lack
-	// this method.
+	// Streams the pages of ListChanges, and can go on with older changes from the server's log.
 	StreamChanges(ctx context.Context, in *StreamChangesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[StreamChangesResponse], error)
 	// Reads the ACL.
 	GetAcl(ctx context.Context, in *GetAclRequest, opts ...grpc.CallOption) (*GetAclResponse, error)
@@ -362,8 +361,7 @@ type ZnodeServiceServer interface {
 	// Lists the changes of a znode or a subtree that the server's history still has, newest first. The history is the one
 	// from which watches resume. Needs READ on the znode, now and at the time of each change.
 	ListChanges(context.Context, *ListChangesRequest) (*ListChangesResponse, error)
-	// Streams the pages of ListChanges, and can go on with older changes from the server's log. Servers up to 0.1.6 lack
-	// this method.
+	// Streams the pages of ListChanges, and can go on with older changes from the server's log.
 	StreamChanges(*StreamChangesRequest, grpc.ServerStreamingServer[StreamChangesResponse]) error
 	// Reads the ACL.
 	GetAcl(context.Context, *GetAclRequest) (*GetAclResponse, error)

@@ -65,15 +65,14 @@ export type ReplyHeader = Message<"quorate.v1.ReplyHeader"> & {
 
   /**
    * The timeline in which the response's zxids are valid: a random number that differs between ensembles,
-   * and changes when a backup is restored. 0 while the ensemble has servers of the first release.
+   * and changes when a backup is restored. 0 until the leader has chosen it.
    *
    * @generated from field: fixed64 timeline_id = 6;
    */
   timelineId: bigint;
 
   /**
-   * Servers of the first release send zxids without a `timeline_id`. Up to this one, such zxids are valid in this
-   * timeline.
+   * Up to this one, zxids that a client has got without a `timeline_id` are valid in this timeline.
    *
    * @generated from field: uint64 unnamed_zxid = 7;
    */

@@ -165,7 +165,7 @@ export const WatchCreateSchema: GenMessage<WatchCreate> = /*@__PURE__*/
 /**
  * With this message, a watch ends before a txn that changes which of its znodes the caller may read, and it cannot
  * resume across such a txn. The error is NO_AUTH if the caller may not read the watched znode now. Otherwise it is
- * COMPACTED: start again with the present state. Older servers ignore the message.
+ * COMPACTED: start again with the present state.
  *
  * @generated from message quorate.v1.WatchAccess
  */

@@ -633,9 +633,6 @@ export type StreamTreeRequest = Message<"quorate.v1.StreamTreeRequest"> & {
    * Stream the tree as it was. The caller gets the znodes that it could read then and may read now. The call fails with
    * COMPACTED if the server's history does not reach back that far. Default: the present tree.
    *
-   * Servers up to 0.1.5 ignore this, and answer for the present. So accept neither znodes nor the error NO_NODE unless
-   * the first response repeats this field.
-   *
    * @generated from oneof quorate.v1.StreamTreeRequest.at
    */
   at: {
@@ -659,7 +656,7 @@ export type StreamTreeRequest = Message<"quorate.v1.StreamTreeRequest"> & {
 
   /**
    * If the history in memory does not reach back to `at`, read the state from the log on disk. That takes seconds, and
-   * responses with `progress` come first. Servers up to 0.1.6 ignore this.
+   * responses with `progress` come first.
    *
    * @generated from field: bool from_disk = 8;
    */
@@ -924,8 +921,7 @@ export type SearchResponse = Message<"quorate.v1.SearchResponse"> & {
 
   /**
    * In the last message of a search that is not truncated: the number of znodes that were not searched, with their
-   * descendants, because the caller may not read them. A search that begins further down may find more. Servers up to
-   * 0.1.5 always send 0.
+   * descendants, because the caller may not read them. A search that begins further down may find more.
    *
    * @generated from field: uint64 unreadable = 5;
    */
@@ -1087,22 +1083,21 @@ export type ListChangesResponse = Message<"quorate.v1.ListChangesResponse"> & {
   nextBeforeIndex: number;
 
   /**
-   * Whether descendants are included. Servers up to 0.1.4 ignore `recursive` in the request, and leave this false.
+   * Whether descendants are included.
    *
    * @generated from field: bool recursive = 6;
    */
   recursive: boolean;
 
   /**
-   * For each of `changes`, the time of its txn on the leader's clock, in milliseconds since the Unix epoch. Servers up
-   * to 0.1.4 send none.
+   * For each of `changes`, the time of its txn on the leader's clock, in milliseconds since the Unix epoch.
    *
    * @generated from field: repeated int64 times_ms = 7;
    */
   timesMs: bigint[];
 
   /**
-   * For each of `changes`, who has made its txn. Servers up to 0.1.5 send none.
+   * For each of `changes`, who has made its txn.
    *
    * @generated from field: repeated quorate.v1.Author authors = 8;
    */
@@ -1111,15 +1106,13 @@ export type ListChangesResponse = Message<"quorate.v1.ListChangesResponse"> & {
   /**
    * For each of `changes`, the kind of its znode; never a sequential mode. UNSPECIFIED if the server has read the change
    * from its log at its start. A container with `keep_value` is PERSISTENT if it has data before or after the change.
-   * Servers up to 0.1.5 send none.
    *
    * @generated from field: repeated quorate.v1.CreateMode modes = 9;
    */
   modes: CreateMode[];
 
   /**
-   * About the time of the txn `since_zxid`, in milliseconds since the Unix epoch; 0 if there is none. Servers up to
-   * 0.1.6 send none.
+   * About the time of the txn `since_zxid`, in milliseconds since the Unix epoch; 0 if there is none.
    *
    * @generated from field: optional int64 since_time_ms = 10;
    */
@@ -1133,8 +1126,7 @@ export type ListChangesResponse = Message<"quorate.v1.ListChangesResponse"> & {
   mayContinueOnDisk: boolean;
 
   /**
-   * For each of `changes`, whether its txn has also changed znodes that are not at or below `path`. Servers up to 0.1.6
-   * send none.
+   * For each of `changes`, whether its txn has also changed znodes that are not at or below `path`.
    *
    * @generated from field: repeated bool reaches_outside = 12;
    */
@@ -2475,7 +2467,7 @@ export const NeededChangesSchema: GenEnum<NeededChanges> = /*@__PURE__*/
  */
 export enum AuthorKind {
   /**
-   * The txn names no author: the leader's setting `record_authors` was off, or not all servers supported it yet.
+   * The txn names no author: the leader's setting `record_authors` was off.
    *
    * @generated from enum value: AUTHOR_KIND_UNSPECIFIED = 0;
    */
@@ -2624,8 +2616,7 @@ export const ZnodeService: GenService<{
     output: typeof ListChangesResponseSchema;
   },
   /**
-   * Streams the pages of ListChanges, and can go on with older changes from the server's log. Servers up to 0.1.6 lack
-   * this method.
+   * Streams the pages of ListChanges, and can go on with older changes from the server's log.
    *
    * @generated from rpc quorate.v1.ZnodeService.StreamChanges
    */
