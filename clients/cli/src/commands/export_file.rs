@@ -53,7 +53,7 @@ pub(super) fn read(input: impl Read, limit: DataLimit<'_>) -> Result<Contents, S
     if export_tar::is_tar(&first) {
         return export_tar::read(input, limit);
     }
-    let mut input = JsonInput::new(Box::new(quorate_text::decode(input)));
+    let mut input = JsonInput::new(Box::new(quorate_text::decode(input).map_err(unreadable)?));
     read_text(&mut input, limit).map_err(|error| match error {
         ReadError::Invalid(message) => message,
         ReadError::TooLong { line } => format!(

@@ -229,8 +229,13 @@ fn has_credentials(line: &str) -> bool {
 fn read_pipe(requests: &mpsc::Receiver<ReadRequest>) {
     let mut lines = None;
     while let Ok(ReadRequest { answer, .. }) = requests.recv() {
-        let open = || io::BufReader::new(quorate_text::decode(io::stdin().lock())).lines();
-        let line = lines.get_or_insert_with(open).next();
+        let line = match &mut lines {
+            Some(lines) => Iterator::next(lines),
+            None => match quorate_text::decode(io::stdin().lock()) {
+                Ok(text) => lines.insert(io::BufReader::new(text).lines()).next(),
+                Err(error) => Some(Err(error)),
+            },
+        };
         let _ = answer.send(match line {
             Some(Ok(line)) => Input::Line(line),
             Some(Err(error)) => Input::Failed(Failure::io("cannot read standard input", &error)),

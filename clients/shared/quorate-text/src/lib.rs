@@ -10,7 +10,7 @@ pub mod nearest;
 pub mod size;
 
 use std::fs::File;
-use std::io::{self, Read};
+use std::io::{self, BufRead as _, BufReader, Read};
 use std::path::Path;
 
 use encoding_rs_io::DecodeReaderBytesBuilder;
@@ -18,9 +18,9 @@ use encoding_rs_io::DecodeReaderBytesBuilder;
 /// Reads a text file.
 ///
 /// # Errors
-/// The file cannot be read, or has a zero byte.
+/// The file cannot be read, has a zero byte, or is damaged UTF-16.
 pub fn read(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
-    read_all(decode(File::open(path)?))
+    read_all(decode(File::open(path)?)?)
 }
 
 /// Reads a file that may also be binary, such as a key store.
@@ -44,16 +44,22 @@ pub fn read_to_string(path: impl AsRef<Path>) -> io::Result<String> {
 /// # Errors
 /// The input cannot be read, or is neither UTF-8 nor UTF-16.
 pub fn to_string(input: impl Read) -> io::Result<String> {
-    String::from_utf8(read_all(decode(input))?).map_err(|error| {
+    String::from_utf8(read_all(decode(input)?)?).map_err(|error| {
         let before = &error.as_bytes()[..error.utf8_error().valid_up_to()];
         let line = before.iter().filter(|byte| **byte == b'\n').count() + 1;
         invalid(&format!("line {line} is not in UTF-8"))
     })
 }
 
-/// Returns a reader of the text, for input that may be long or arrives slowly. It fails at a zero byte.
-pub fn decode(input: impl Read) -> impl Read {
-    Text(to_utf8(input))
+/// Returns a reader of the text, for input that may be long or arrives slowly. It fails at a zero byte, and at damage
+/// in UTF-16.
+///
+/// # Errors
+/// The beginning of the input cannot be read.
+pub fn decode(input: impl Read) -> io::Result<impl Read> {
+    let mut input = BufReader::new(input);
+    let is_utf16 = matches!(input.fill_buf()?.first(), Some(0xfe | 0xff));
+    Ok(Text { decoded: to_utf8(input), is_utf16, last: [0; 3] })
 }
 
 fn to_utf8(input: impl Read) -> impl Read {
@@ -66,13 +72,33 @@ fn read_all(mut input: impl Read) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// Refuses zero bytes, of which UTF-16 without a mark is full.
-struct Text<R>(R);
+/// What the decoder puts in place of damage: U+FFFD.
+const REPLACEMENT: [u8; 3] = [0xef, 0xbf, 0xbd];
+
+/// Refuses zero bytes, of which UTF-16 without a mark is full, and the replacements in damaged UTF-16.
+struct Text<R> {
+    decoded: R,
+    is_utf16: bool,
+    /// The last bytes of decoded UTF-16. A read may end within a character.
+    last: [u8; 3],
+}
 
 impl<R: Read> Read for Text<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let length = self.0.read(buffer)?;
-        if buffer[..length].contains(&0) { Err(invalid("it has a zero byte")) } else { Ok(length) }
+        let length = self.decoded.read(buffer)?;
+        let text = &buffer[..length];
+        if text.contains(&0) {
+            return Err(invalid("it has a zero byte"));
+        }
+        if self.is_utf16 {
+            for &byte in text {
+                self.last = [self.last[1], self.last[2], byte];
+                if self.last == REPLACEMENT {
+                    return Err(invalid("it is damaged UTF-16"));
+                }
+            }
+        }
+        Ok(length)
     }
 }
 
@@ -102,6 +128,15 @@ mod tests {
         for input in [&b""[..], b"1", b"caf\xe9", b"\xef\xbb", b"\x30\x82\x00", b"\xfe\xed\xfe\xed"] {
             assert_eq!(read_all(to_utf8(input)).expect("memory is readable"), input);
         }
+    }
+
+    #[test]
+    fn damaged_utf16_is_refused() {
+        // One more byte, as `echo >> file` leaves it, and half of a surrogate pair.
+        for input in [&b"\xff\xfea\0\n"[..], b"\xfe\xff\xd8\x3d\0a"] {
+            assert!(to_string(input).is_err_and(|error| error.to_string().contains("damaged UTF-16")), "{input:?}");
+        }
+        assert!(to_string("\u{fffd}".as_bytes()).is_ok_and(|text| text == "\u{fffd}"));
     }
 
     #[test]

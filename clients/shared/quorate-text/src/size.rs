@@ -4,13 +4,15 @@ use bytesize::ParseOptions;
 
 const UNITS: [(&str, u64); 4] = [("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10), ("B", 1)];
 
-/// Parses sizes such as `5000`, `64KiB` or `1.5GB`.
+/// Parses sizes such as `5000`, `64KiB` or `2GB`.
 ///
 /// # Errors
-/// A message that shows the format. `64M` is an error, because programs disagree on what it means.
+/// A message that shows the format. `64M` and `100.000` are errors, because people disagree on what they mean.
 pub fn parse(text: &str) -> Result<u64, String> {
     let size = ParseOptions::default().reject_short_units().parse(text);
-    size.map(|size| size.as_u64()).map_err(|_| format!("`{text}` is not a size: write 5000, 64KiB, 100MiB or 2GiB"))
+    // The parser saturates.
+    let size = size.ok().map(|size| size.as_u64()).filter(|&size| size < u64::MAX && !text.contains('.'));
+    size.ok_or_else(|| format!("`{text}` is not a size: write 5000, 64KiB, 100MiB or 2GiB"))
 }
 
 /// Formats a size, rounded down, in the largest unit in which it is exact or has at least two digits.
@@ -32,7 +34,7 @@ mod tests {
         {
             assert_eq!(parse(text), Ok(size), "{text}");
         }
-        for invalid in ["", "MiB", "-1", "64M", "99999999999GiB"] {
+        for invalid in ["", "MiB", "-1", "64M", "0.5", "100.000", "99999999999GiB"] {
             assert!(parse(invalid).is_err(), "{invalid}");
         }
     }

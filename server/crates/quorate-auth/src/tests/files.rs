@@ -26,7 +26,7 @@ fn errors_say_what_to_correct() {
         (issuer("audience = []"), "audience"),
         (issuer("roles_claim = \"roles\""), "JSON pointer"),
         (issuer("lifetime_max = \"367d\""), "the maximum is 366d"),
-        (issuer("lifetime_max = \"1 week\""), "write 90s"),
+        (issuer("lifetime_max = \"1 month\""), "write 90s"),
         (issuer("keys_ca = \"ca.pem\""), "only for keys at a URL"),
         (issuer("[issuer.other]\nissuer = \"local\"\nkeys = \"local.pub\""), "issuer.local has the same issuer"),
         (issuer("[issuer.\"a/b\"]\nkeys = \"local.pub\""), "letters, digits"),

@@ -87,7 +87,7 @@ impl Store {
         if let Some(entries) = self.entries()? {
             return entries.into_iter().find_map(Entry::key).ok_or_else(missing);
         }
-        let text = self.read()?;
+        let text = self.read_pem()?;
         let text = String::from_utf8_lossy(&text);
         if let Some(key) = text.find(ENCRYPTED_KEY).map(|begin| &text[begin..]) {
             let end = key.find(ENCRYPTED_KEY_END).map_or(key.len(), |end| end + ENCRYPTED_KEY_END.len());
@@ -117,9 +117,12 @@ impl Store {
         Ok(roots)
     }
 
-    fn read(&self) -> Result<Vec<u8>, TlsError> {
-        quorate_text::read_text_or_binary(&self.path)
-            .map_err(|error| TlsError::File { path: self.path.clone(), reason: pem::Error::Io(error) })
+    fn read_pem(&self) -> Result<Vec<u8>, TlsError> {
+        quorate_text::read(&self.path).map_err(|error| self.unreadable(error))
+    }
+
+    fn unreadable(&self, error: std::io::Error) -> TlsError {
+        TlsError::File { path: self.path.clone(), reason: pem::Error::Io(error) }
     }
 
     fn password(&self) -> Result<String, TlsError> {
@@ -134,13 +137,13 @@ impl Store {
     }
 
     fn certificates_in_pem(&self) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-        let certificates: Result<_, _> = CertificateDer::pem_slice_iter(&self.read()?).collect();
+        let certificates: Result<_, _> = CertificateDer::pem_slice_iter(&self.read_pem()?).collect();
         certificates.map_err(|reason| TlsError::File { path: self.path.clone(), reason })
     }
 
     /// Returns the entries of a key store; `None` for a PEM file.
     fn entries(&self) -> Result<Option<Vec<Entry>>, TlsError> {
-        let bytes = self.read()?;
+        let bytes = quorate_text::read_text_or_binary(&self.path).map_err(|error| self.unreadable(error))?;
         if java::is_jks(&bytes) {
             let entries = java::entries(&bytes, &self.password()?);
             return entries.map(Some).map_err(|reason| TlsError::unusable(&self.path, reason));
