@@ -7912,9 +7912,9 @@ components:
         reason:
           type: string
           description: |-
-            `down`: the server does not run. `cut_off`: there is no connection, but it may run. `older_release`, which is no
-            fault. `no_answer`: it has not answered in time, or is not a member yet.
-          example: older_release
+            `down`: the server does not run. `cut_off`: there is no connection, but it may run. `no_answer`: it has not
+            answered in time, or is not a member yet.
+          example: down
         server_id:
           type: integer
           format: int64
@@ -7924,7 +7924,7 @@ components:
         text:
           type: string
           description: The reason, for people.
-          example: it runs an older release
+          example: connection refused
     AccessAnswer:
       type: object
       description: The caller's permissions on a znode.
@@ -8459,7 +8459,7 @@ components:
           type: boolean
           description: |-
             Whether the leader rejects writes that exceed hard limits of quotas, which depends on its settings. Missing if
-            the server knows no leader, or follows a server of the first release.
+            the server knows no leader.
         epoch:
           type: integer
           format: int64
@@ -8692,7 +8692,7 @@ components:
             type: string
           description: What may be missing and why, for people.
           example:
-          - 'server 3 has not answered, so its events are missing: it runs an older release'
+          - 'server 3 has not answered, so its events are missing: no answer within 1.0 s'
         sessions_hidden:
           type: boolean
           description: The caller may not see the ends of sessions.
@@ -9170,7 +9170,7 @@ components:
         since_time:
           type: string
           format: date-time
-          description: About the time of that txn. Missing if there is none, and with servers up to 0.1.6.
+          description: About the time of that txn. Missing if there is none.
           example: 2026-11-21T09:10:02.007Z
         since_zxid:
           type: string
@@ -9854,9 +9854,7 @@ components:
         author:
           oneOf:
           - $ref: '#/components/schemas/Author'
-            description: |-
-              Who has made the txn. Null if the servers did not record that: see their setting `record_authors`. Servers up to
-              0.1.5 leave it out.
+            description: 'Who has made the txn. Null if the servers did not record that: see their setting `record_authors`.'
           - type: 'null'
         data:
           type:
@@ -9877,11 +9875,11 @@ components:
           type: string
           description: |-
             The kind of the znode: `persistent`, `ephemeral`, `container` or `ttl`. Missing if the server has read the
-            change from its log at its start. Servers up to 0.1.5 leave it out.
+            change from its log at its start.
           example: persistent
         path:
           type: string
-          description: The znode. Servers up to 0.1.4 leave it out.
+          description: The znode.
           example: /app/color
         previous:
           oneOf:
@@ -9898,7 +9896,7 @@ components:
         time:
           type: string
           format: date-time
-          description: Time of the txn, on the leader's clock. Servers up to 0.1.4 leave it out.
+          description: Time of the txn, on the leader's clock.
           example: 2026-11-21T09:10:02.007Z
         type:
           type: string
@@ -10524,7 +10522,7 @@ components:
           minimum: 0
         memory_uses:
           type: object
-          description: The bytes that the process uses for each purpose, by its own estimate. Empty if it has an earlier release.
+          description: The bytes that the process uses for each purpose, by its own estimate.
           additionalProperties:
             type: integer
             format: int64
@@ -10534,7 +10532,7 @@ components:
         pool:
           oneOf:
           - $ref: '#/components/schemas/Pool'
-            description: Who waits for memory, who holds it, and who was closed; null if it has an earlier release.
+            description: Who waits for memory, who holds it, and who was closed.
           - type: 'null'
         process_memory_bytes:
           type:
@@ -11056,7 +11054,7 @@ components:
           example: shop
         overhead:
           $ref: '#/components/schemas/TenantOverhead'
-          description: The memory that it takes besides its data. Missing if the server has an earlier release.
+          description: The memory that it takes besides its data.
         state:
           type: string
           description: |-

@@ -39,7 +39,7 @@ pub(crate) struct WatchPosition {
 
 impl WatchPosition {
     /// In an id, the index after all changes of a txn for a watch that lacks access. Its client may resume with another
-    /// token. No txn has that many changes, so older gateways understand the position, too.
+    /// token. No txn has that many changes.
     pub(crate) const DENIED: u32 = u32::MAX - 1;
 
     /// The position after all changes up to and including `zxid`.

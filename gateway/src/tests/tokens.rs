@@ -27,8 +27,7 @@ async fn each_caller_has_a_channel_with_its_token() {
     for token in ["alice", "operator", "alice"] {
         assert_eq!(send(&gateway, request_of(token, "/v1/znodes/a"), "").await.status, StatusCode::OK, "{token}");
     }
-    // The first call checks that the server reads tokens.
-    assert_eq!(fake.take_credentials()[1..], [forwarded("Bearer alice", ""), forwarded("Bearer operator", "")]);
+    assert_eq!(fake.take_credentials(), [forwarded("Bearer alice", ""), forwarded("Bearer operator", "")]);
     let without_token = get(&gateway, "/v1/znodes/a").await;
     assert_eq!(without_token.status_and_code(), (401, "AUTH_FAILED".to_owned()));
     // The newest zxid is known only from the requests of other callers.
@@ -44,7 +43,7 @@ async fn each_chosen_tenant_has_a_channel() {
         let sent = request_of("alice", "/v1/znodes/a").header("quorate-tenant", tenant);
         assert_eq!(send(&gateway, sent, "").await.status, StatusCode::OK, "{tenant}");
     }
-    assert_eq!(fake.take_credentials()[1..], [forwarded("Bearer alice", "shop"), forwarded("Bearer alice", "bank")]);
+    assert_eq!(fake.take_credentials(), [forwarded("Bearer alice", "shop"), forwarded("Bearer alice", "bank")]);
     let without_tenant = send(&gateway, request_of("alice", "/v1/znodes/a"), "").await;
     assert_eq!((without_tenant.status, fake.take_credentials()), (StatusCode::OK, vec![forwarded("Bearer alice", "")]));
 }

@@ -90,14 +90,6 @@ async fn invalid_tree_request_is_a_problem() {
 }
 
 #[tokio::test]
-async fn reply_that_does_not_confirm_the_past_is_refused() {
-    let gateway = gateway(&znode_server());
-    for uri in ["/v1/tree/t?at=0x10000000a", "/v1/tree/t?at=2026-11-21T09:08:35Z", "/v1/tree/none?at=0x10000000a"] {
-        assert_eq!(get(&gateway, uri).await.status_and_code(), (501, "UNIMPLEMENTED".to_owned()), "{uri}");
-    }
-}
-
-#[tokio::test]
 async fn interrupted_tree_stream_breaks_body() {
     let gateway = gateway(&znode_server());
     let response = gateway.oneshot(request("GET", "/v1/tree/broken").body(Body::empty()).unwrap()).await.unwrap();

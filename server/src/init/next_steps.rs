@@ -197,7 +197,6 @@ fn after_new_issuer(directory: &EnsembleDirectory, NewTokenKey { issuer, hosts, 
         "\
 The auth files now have the issuer {issuer}, for tokens that last a year.
 Its key is in {key}.
-Upgrade all servers first: 0.1.6 and earlier refuse such an auth file.
 
 1. Copy each host its files:
 

@@ -336,7 +336,9 @@ mod tests {
         let state = Some(proto::StateSummary { znodes: 5, ..Default::default() });
         let mut status = proto::StatusResponse { header, state, ..Default::default() };
         let show = |status: &proto::StatusResponse| {
-            let response = proto::ListServersResponse { status: Some(status.clone()), ..Default::default() };
+            let figures = Some(proto::ServerFigures { storage: status.storage, ..Default::default() });
+            let servers = vec![proto::Server { server_id: 1, figures, absence: None }];
+            let response = proto::ListServersResponse { status: Some(status.clone()), servers, reconfiguring: false };
             table(&StatusDocument::new(&response.into(), 0)).to_string()
         };
         let shown = show(&status);

@@ -25,10 +25,8 @@ async fn every_call_names_the_chosen_tenant() {
         let fake = FakeEnsemble::default();
         use_client(&fake.builder().access(access).tenant("shop").build()).await.expect("served");
         let state = fake.state.lock();
-        let named = state.chosen_tenants.iter().flatten();
-        assert!(named.clone().all(|name| name == "shop"), "{:?}", state.chosen_tenants);
-        // The first RPC of each connection names no tenant. It checks that the server supports tokens and tenants.
-        assert_eq!(state.chosen_tenants.len() - named.count(), state.connections);
+        assert!(!state.chosen_tenants.is_empty());
+        assert!(state.chosen_tenants.iter().all(|name| name.as_deref() == Some("shop")), "{:?}", state.chosen_tenants);
     }
 }
 
@@ -42,10 +40,9 @@ async fn callers_of_a_gateway_choose_their_tenants() {
             caller.set("/a", "").await.expect("set");
         }
         let state = fake.state.lock();
-        // The first RPC checks that the server supports tokens and tenants.
-        assert_eq!(state.chosen_tenants[1..], [None, Some("shop".to_owned()), Some("bank".to_owned())]);
+        assert_eq!(state.chosen_tenants, [None, Some("shop".to_owned()), Some("bank".to_owned())]);
         let expected = (Some("Bearer alice".to_owned()), Some("1".to_owned()));
-        assert!(state.credentials[1..].iter().all(|sent| *sent == expected), "{:?}", state.credentials);
+        assert!(state.credentials.iter().all(|sent| *sent == expected), "{:?}", state.credentials);
         assert_eq!(state.connections, 1);
     }
 }

@@ -280,7 +280,7 @@ impl Ensemble {
         let own = self.status.header.server_id;
         let mut clocks: Vec<(i64, u32)> = self.figures().map(|(id, figures)| (figures.clock_ahead_ms, id)).collect();
         clocks.sort_unstable();
-        let (middle_ms, middle) = clocks[clocks.len() / 2];
+        let Some(&(middle_ms, middle)) = clocks.get(clocks.len() / 2) else { return Vec::new() };
         let compare = |id: u32, ahead_ms: i64, other: &str| {
             let text = format!(
                 "the clock of server {id} is {} {} {other}: check `timedatectl` on both",

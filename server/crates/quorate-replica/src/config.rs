@@ -23,7 +23,7 @@ pub struct Config {
     pub hash_seed: u64,
     /// Bytes of past changes from which watches can resume.
     pub history_bytes: usize,
-    /// Whether this server, as the leader, names the author in each txn once all members support that.
+    /// Whether this server, as the leader, names the author in each txn.
     pub record_authors: bool,
     pub operators: Operators,
     /// See [`limits::READ_TIMEOUT_MS`].
@@ -51,7 +51,7 @@ pub struct Config {
     pub enforce_quotas: bool,
     /// Whether `enforce_quotas` is only the default, which may differ from the setting of a followed ZooKeeper.
     pub guesses_quota_enforcement: bool,
-    /// The limits that this server, as the leader, applies to writes once all members support them.
+    /// The limits that this server, as the leader, applies to writes.
     pub write_limits: WriteLimits,
     /// Interval at which this server, as the leader, deletes empty containers and expired TTL znodes, in milliseconds.
     /// With `None`, the interval is a second, and a container has to be empty for [`quorate_tree::CONTAINER_GRACE_MS`].

@@ -106,8 +106,8 @@ impl TreeStream {
         let is_complete = self.read(traversal, tree, slice, &mut nodes);
         // A search shows at once that it has begun, and at which zxid, even if it has found nothing yet.
         let has_found_top = self.progress.has_top && !had_top;
-        // Each delivery confirms the point in the past. Without one, the client would take `NoNode` for the answer of
-        // an older server, which looks at the present.
+        // Each delivery confirms the point in the past. The previous release's libraries accept `NoNode` only after
+        // such a confirmation.
         let was_missing =
             self.request.at.is_some() && matches!(&is_complete, Err(error) if error.code() == Code::NoNode);
         if !nodes.is_empty() || has_found_top || was_missing {
