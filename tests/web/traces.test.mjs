@@ -13,7 +13,7 @@ test("gateway and server log the traceparent of a request", async (t) => {
     const response = await fetch(`${server.http}/v1/znodes/app`, { method, headers: { traceparent } });
     assert.ok(response.ok, `${method}: ${response.status}`);
     const lines = server.log().slice(before).split("\n").filter((line) => line.includes(traceparent));
-    const logs = lines.map((line) => line.match(/(quorate_gateway|quorate_server)::/)?.[1]);
-    assert.deepEqual(logs.toSorted(), ["quorate_gateway", "quorate_server"], `${method}: ${lines.join("\n")}`);
+    const logs = lines.map((line) => line.match(/(quorate_gateway|quorate_grpc)::/)?.[1]);
+    assert.deepEqual(logs.toSorted(), ["quorate_gateway", "quorate_grpc"], `${method}: ${lines.join("\n")}`);
   }
 });

@@ -107,9 +107,7 @@ export class RecipeCard {
       }
       const recipe = this.#known?.recipe;
       const shown = (may.listSessions() && recipe?.shown) || [];
-      const sessions = await Promise.all(
-        shown.map(({ stat }) => getSession(stat.ephemeral_owner ?? "", this.#signal)),
-      );
+      const sessions = await Promise.all(shown.map(({ stat }) => getSession(stat.ephemeral_owner ?? "", this.#signal)));
       const byId = new Map(sessions.map((session) => [session?.session_id ?? "", session]));
       draw(this.#members, recipe && recipeView(this.#path, recipe, byId, this.#onEnded));
     } catch {
