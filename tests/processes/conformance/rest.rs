@@ -356,7 +356,7 @@ impl HttpRequest {
     }
 
     fn with_create(mut self, arguments: &Map<String, Value>) -> HttpRequest {
-        let mode = messages::text(arguments, "mode").replace('_', "-");
+        let mode = mode(arguments);
         if !mode.is_empty() {
             self.query.push(format!("mode={mode}"));
         }
@@ -490,7 +490,7 @@ fn operation(step: &Map<String, Value>) -> Value {
     for (name, value) in step {
         let (name, value) = match name.as_str() {
             "op" | "data" => continue,
-            "mode" => ("mode", json!(messages::text(step, "mode").replace('_', "-"))),
+            "mode" => ("mode", json!(mode(step))),
             "mzxid" => ("mzxid", json!(format!("{:#x}", value.as_u64().expect("a zxid")))),
             "acl" => ("acl", http_acl(value)),
             "create_parents" => ("parents", value.clone()),
@@ -591,4 +591,9 @@ fn hex(text: &Value) -> u64 {
 
 fn secret(session: &SessionHandle) -> String {
     URL_SAFE_NO_PAD.encode(&session.secret)
+}
+
+/// Returns the mode of a step as HTTP spells it.
+fn mode(arguments: &Map<String, Value>) -> String {
+    messages::text(arguments, "mode").replace("persistent_", "").replace('_', "-")
 }
