@@ -172,5 +172,5 @@ pub(super) fn txn_fields(zxid: u64, time_ms: Option<i64>, author: Option<&Author
 }
 
 pub(super) fn note_missing_authors() {
-    print_message("authors are missing: they are recorded only if all servers have `record_authors` on");
+    print_message("authors are missing: to record them, turn `record_authors` on at all servers");
 }

@@ -47,7 +47,7 @@ pub fn to_string(input: impl Read) -> io::Result<String> {
     String::from_utf8(read_all(decode(input)?)?).map_err(|error| {
         let before = &error.as_bytes()[..error.utf8_error().valid_up_to()];
         let line = before.iter().filter(|byte| **byte == b'\n').count() + 1;
-        invalid(&format!("line {line} is not in UTF-8"))
+        invalid(&format!("line {line} is not in UTF-8: save the file as UTF-8"))
     })
 }
 
@@ -63,7 +63,8 @@ pub fn decode(input: impl Read) -> io::Result<impl Read> {
 }
 
 fn to_utf8(input: impl Read) -> impl Read {
-    DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(input)
+    // The decoder drops the end of its last character if the caller's buffer has no room for it.
+    BufReader::new(DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(input))
 }
 
 fn read_all(mut input: impl Read) -> io::Result<Vec<u8>> {
@@ -88,13 +89,13 @@ impl<R: Read> Read for Text<R> {
         let length = self.decoded.read(buffer)?;
         let text = &buffer[..length];
         if text.contains(&0) {
-            return Err(invalid("it has a zero byte"));
+            return Err(invalid("it has a zero byte, as binary files and UTF-16 without a mark do: use text in UTF-8"));
         }
         if self.is_utf16 {
             for &byte in text {
                 self.last = [self.last[1], self.last[2], byte];
                 if self.last == REPLACEMENT {
-                    return Err(invalid("it is damaged UTF-16"));
+                    return Err(invalid("it is damaged UTF-16: save the file as UTF-8"));
                 }
             }
         }
@@ -102,8 +103,8 @@ impl<R: Read> Read for Text<R> {
     }
 }
 
-fn invalid(problem: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("{problem}: save the file as UTF-8"))
+fn invalid(message: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, message)
 }
 
 #[cfg(test)]
@@ -132,9 +133,12 @@ mod tests {
 
     #[test]
     fn damaged_utf16_is_refused() {
-        // One more byte, as `echo >> file` leaves it, and half of a surrogate pair.
-        for input in [&b"\xff\xfea\0\n"[..], b"\xfe\xff\xd8\x3d\0a"] {
-            assert!(to_string(input).is_err_and(|error| error.to_string().contains("damaged UTF-16")), "{input:?}");
+        // One more byte, as `echo >> file` leaves it, at each place in the reader's buffer.
+        let extended = (0..130).map(|length| [&b"\xff\xfe"[..], &b"a\0".repeat(length), b"\n"].concat());
+        let half_of_a_pair = b"\xfe\xff\xd8\x3d\0a".to_vec();
+        for input in extended.chain([half_of_a_pair]) {
+            let read = to_string(&input[..]);
+            assert!(read.is_err_and(|error| error.to_string().contains("damaged UTF-16")), "{input:?}");
         }
         assert!(to_string("\u{fffd}".as_bytes()).is_ok_and(|text| text == "\u{fffd}"));
     }
