@@ -5,6 +5,9 @@ import "context"
 // errDeleted is the reason for the loss of a lock whose znode was deleted by another client.
 var errDeleted = newError(ErrNoNode, "the znode that holds or waits for the lock was deleted")
 
+// errReleased ends the context of a lock that its holder has released.
+var errReleased = newError(ErrClosed, "the lock was released")
+
 // Fence identifies one holder of a lock or of leadership. It lets other systems reject late requests of earlier
 // holders: a process that was suspended may still act as the holder although another one has the lock by now.
 type Fence struct {
@@ -61,8 +64,9 @@ func (c *contender) acquire(ctx context.Context, data []byte) (*Lock, error) {
 // newLock returns the lock that a contender holds. Its context has the values of ctx.
 func newLock(ctx context.Context, c *contender) *Lock {
 	l := &Lock{Fence: c.fence, contender: c}
-	l.ctx, l.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
-	go l.watch()
+	held, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
+	l.ctx, l.cancel = alsoEndingWith(held, cancel, c.session.Context()), cancel
+	go l.watch(held)
 	return l
 }
 
@@ -86,7 +90,7 @@ func (l *Lock) Context() context.Context { return l.ctx }
 // Unlock releases the lock: when it returns without an error, others can have it. After an error, the lock is released
 // in the background, or with the session.
 func (l *Lock) Unlock(ctx context.Context) error {
-	l.cancel(newError(ErrClosed, "the lock was released"))
+	l.cancel(errReleased)
 	ctx, cancel := l.contender.session.withDeadline(ctx)
 	defer cancel()
 	err := l.contender.leave(ctx)
@@ -97,8 +101,8 @@ func (l *Lock) Unlock(ctx context.Context) error {
 }
 
 // watch ends the context of the lock when the lock is lost.
-func (l *Lock) watch() {
-	held, cancel := l.contender.session.whileAlive(l.ctx)
+func (l *Lock) watch(ctx context.Context) {
+	held, cancel := l.contender.session.whileAlive(ctx)
 	defer cancel()
 	err := l.contender.outlastLostRoute(held, func() error {
 		err := l.contender.session.waitUntilGone(held, l.path)
@@ -110,7 +114,7 @@ func (l *Lock) watch() {
 		}
 		return err
 	})
-	if l.ctx.Err() != nil {
+	if context.Cause(ctx) == errReleased {
 		return
 	}
 	if err == nil {

@@ -26,7 +26,7 @@ func TestLockIsLostWhileTheTokenFunctionHangs(t *testing.T) {
 		defer session.stop()
 		lock := &Lock{Fence: Fence{path: "/a"}, contender: &contender{session: session}}
 		lock.ctx, lock.cancel = context.WithCancelCause(t.Context())
-		go lock.watch()
+		go lock.watch(lock.ctx)
 		<-called
 		session.life.finish(newError(ErrSessionExpired, ""))
 		synctest.Wait()
@@ -34,4 +34,40 @@ func TestLockIsLostWhileTheTokenFunctionHangs(t *testing.T) {
 			t.Errorf("%v", context.Cause(lock.ctx))
 		}
 	})
+}
+
+func TestEachWayToAskNoticesAPause(t *testing.T) {
+	isDone := func(ctx context.Context) bool {
+		select {
+		case <-ctx.Done():
+			return true
+		default:
+			return false
+		}
+	}
+	questions := map[string]func(context.Context) bool{
+		"Err":   func(ctx context.Context) bool { return ctx.Err() != nil },
+		"Cause": func(ctx context.Context) bool { return errors.Is(context.Cause(ctx), ErrSessionExpired) },
+		"Done":  isDone,
+	}
+	for name, isLost := range questions {
+		for _, subject := range []string{"session", "lock", "leadership"} {
+			synctest.Test(t, func(t *testing.T) {
+				session := openTestSession(t, connectTo(t, Config{}, &fakeServer{}))
+				lock := newLock(t.Context(), &contender{session: session, endsWithSession: true})
+				leading, cancel := joinContexts(t.Context(), lock.Context())
+				defer cancel()
+				contexts := map[string]context.Context{
+					"session": session.Context(), "lock": lock.Context(), "leadership": leading,
+				}
+				if isLost(contexts[subject]) {
+					t.Errorf("%s of the %s: lost before the pause", name, subject)
+				}
+				simulatedSuspension.Add(int64(2 * session.Timeout()))
+				if !isLost(contexts[subject]) {
+					t.Errorf("%s of the %s: held after the pause", name, subject)
+				}
+			})
+		}
+	}
 }

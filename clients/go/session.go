@@ -69,13 +69,17 @@ func (s *Session) Timeout() time.Duration { return s.timeout }
 
 // Context returns a context that ends when the session is lost, with the reason as its [context.Cause]. If the session
 // turns out to be alive, call Context again.
-func (s *Session) Context() context.Context { return s.life.context() }
+func (s *Session) Context() context.Context {
+	s.life.check()
+	return checkedContext{s.life.context(), func() { s.life.check() }}
+}
 
 // States returns the present state, then each new one, until the session or the context has ended. A slow reader gets
 // only the latest state.
 func (s *Session) States(ctx context.Context) iter.Seq[SessionState] {
 	return func(yield func(SessionState) bool) {
 		for seen := -1; ; {
+			s.life.check()
 			s.life.mu.Lock()
 			state, changes, changed, hasEnded := s.life.state, s.life.changes, s.life.changed, s.life.end != nil
 			s.life.mu.Unlock()
@@ -122,14 +126,14 @@ func (s *Session) Close() error {
 
 // whileAlive returns a context that also ends when the session is lost.
 func (s *Session) whileAlive(ctx context.Context) (context.Context, context.CancelFunc) {
-	return joinContexts(ctx, s.Context())
+	return joinContexts(ctx, s.life.context())
 }
 
 // joinContexts returns a copy of ctx that also ends when the other context ends, with the same cause.
 func joinContexts(ctx, other context.Context) (context.Context, context.CancelFunc) {
 	joined, cancel := context.WithCancelCause(ctx)
 	stop := context.AfterFunc(other, func() { cancel(context.Cause(other)) })
-	return joined, func() {
+	return alsoEndingWith(joined, cancel, other), func() {
 		stop()
 		cancel(nil)
 	}

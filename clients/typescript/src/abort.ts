@@ -115,3 +115,14 @@ export async function runWithin<T>(limits: Limits, work: (signal: AbortSignal) =
     controller.detach();
   }
 }
+
+/** Lets `check` run whenever somebody asks whether the signal has aborted, so that it can still abort the signal. */
+export function checkWhenAsked(signal: AbortSignal, check: () => void): void {
+  for (const name of ["aborted", "reason", "throwIfAborted"]) {
+    const get = (): unknown => {
+      check();
+      return Reflect.get(AbortSignal.prototype, name, signal);
+    };
+    Object.defineProperty(signal, name, { get });
+  }
+}

@@ -108,11 +108,13 @@ export class Session extends ZnodeClient {
   }
 
   get state(): SessionState {
+    this.checkClock();
     return this.#states.value;
   }
 
   /** Yields the present state, and each later one until the session has ended. A slow caller gets only the latest. */
   states(): AsyncGenerator<SessionState, void, undefined> {
+    this.checkClock();
     return this.#states.follow();
   }
 
@@ -124,6 +126,13 @@ export class Session extends ZnodeClient {
   /** @internal Aborts when the session is lost. If the session turns out to be alive, it gets another signal. */
   get lost(): AbortSignal {
     return this.#losing.signal;
+  }
+
+  /** @internal Reports the loss if the timeout has passed. After a pause, the program can ask before a timer expires. */
+  checkClock(): void {
+    if (this.lost.aborted || now() < this.#aliveUntil) return;
+    const cause = this.#lossCause.verdict();
+    this.#loseWithWarning(new QuorateError("SESSION_EXPIRED", `the session may have expired: ${cause}`), cause);
   }
 
   /** @internal If the timeout has passed without a confirmation, returns the error with the cause in its message. */
@@ -260,7 +269,8 @@ export class Session extends ZnodeClient {
   }
 
   #suspend(): void {
-    if (this.state === "CONNECTED" || this.state === "RECONNECTED") this.#states.set("SUSPENDED");
+    const state = this.#states.value;
+    if (state === "CONNECTED" || state === "RECONNECTED") this.#states.set("SUSPENDED");
   }
 
   #recover(aliveUntil: number): void {
@@ -273,7 +283,8 @@ export class Session extends ZnodeClient {
       this.#losing = new AbortController();
       void this.#awaitTimeout();
     }
-    if (this.state === "SUSPENDED" || this.state === "LOST") this.#states.set("RECONNECTED");
+    const state = this.#states.value;
+    if (state === "SUSPENDED" || state === "LOST") this.#states.set("RECONNECTED");
   }
 
   #lose(reason: unknown): void {
@@ -302,8 +313,7 @@ export class Session extends ZnodeClient {
   async #awaitTimeout(): Promise<void> {
     try {
       while (now() < this.#aliveUntil) await sleepUntil(this.#aliveUntil, this.ended);
-      const cause = this.#lossCause.verdict();
-      this.#loseWithWarning(new QuorateError("SESSION_EXPIRED", `the session may have expired: ${cause}`), cause);
+      this.checkClock();
     } catch {
       // The session has ended.
     }

@@ -101,6 +101,24 @@ test("a loss says that the process did not run", async () => {
   }
 });
 
+test("each way to ask notices a pause before any timer expires", async () => {
+  const questions: ((session: Session, signal: AbortSignal) => void)[] = [
+    (session) => assert.equal(session.state, "LOST"),
+    (_, signal) => assert.ok(signal.aborted),
+    (_, signal) => assert.match((signal.reason as QuorateError).message, PAUSE),
+    (_, signal) => assert.throws(() => signal.throwIfAborted(), { reason: "SESSION_EXPIRED" }),
+    (_, signal) => assert.ok(AbortSignal.any([signal]).aborted),
+  ];
+  for (const ask of questions) {
+    const { core, session } = await open();
+    const { signal } = new Lock(session, new Contender(session, "/lock"), "/lock/a", 1n);
+    assert.ok(!signal.aborted);
+    clock.suspendMachine(2 * TIMEOUT_MS);
+    ask(session, signal);
+    core.close();
+  }
+});
+
 test("the pause is the cause if a server reports the expiry before any timer expires", async () => {
   const { server, session, warnings } = await open();
   server.reply = () => {

@@ -1,6 +1,6 @@
 // Lock: held by one session at a time, or shared by several, in the order of the requests.
 
-import { type Limits, LinkedAbortController, runWithin } from "../abort.js";
+import { checkWhenAsked, type Limits, LinkedAbortController, runWithin } from "../abort.js";
 import { hasReason, QuorateError } from "../errors.js";
 import { Upkeep } from "../health.js";
 import { LockMode } from "../proto/quorate/v1/lock_pb.js";
@@ -47,6 +47,7 @@ export class Lock {
     this.#session = session;
     this.#contender = contender;
     this.#holding = new LinkedAbortController([session.lost]);
+    checkWhenAsked(this.signal, () => session.checkClock());
     void this.#awaitDeletion();
   }
 
