@@ -3,7 +3,8 @@
 
 import type { Calls } from "./calls.js";
 import { errorOfMessage, QuorateError } from "./errors.js";
-import { type OptionNames, OPTIONS } from "./option-names.js";
+import { checkOperation, checkOptions } from "./option-check.js";
+import { OPTIONS } from "./option-names.js";
 import type { CallOptions, ReadOptions } from "./options.js";
 import { pointOf } from "./point.js";
 import { ErrorReason } from "./proto/quorate/v1/common_pb.js";
@@ -74,20 +75,15 @@ export class ZnodeClient {
     this.calls = calls;
   }
 
-  /** @internal */
-  protected checkOptions(call: string, options: unknown, known: OptionNames): void {
-    this.calls.core.optionChecker.check(call, options, known);
-  }
-
   /** Reads a znode. Fails with `NO_NODE` if it does not exist. */
   async get(path: string, options?: ReadOptions): Promise<Znode> {
-    this.checkOptions("get", options, OPTIONS.read);
+    checkOptions("get", options, OPTIONS.read);
     return fromWireZnode(path, await this.calls.read(method.get, { path }, options));
   }
 
   /** Reads up to 4,096 znodes with 1 MiB in all, as of one moment. A znode that does not exist is undefined. */
   async getMany(paths: readonly string[], options?: ReadOptions): Promise<(Znode | undefined)[]> {
-    this.checkOptions("getMany", options, OPTIONS.read);
+    checkOptions("getMany", options, OPTIONS.read);
     const operations = paths.map((path) => ({ operation: { case: "get" as const, value: { path } } }));
     const { results } = await this.calls.read(method.multiRead, { operations }, options);
     return results.map(({ result }, operation) => {
@@ -99,14 +95,14 @@ export class ZnodeClient {
 
   /** Returns the stat of a znode; undefined if the znode does not exist. */
   async exists(path: string, options?: ReadOptions): Promise<Stat | undefined> {
-    this.checkOptions("exists", options, OPTIONS.read);
+    checkOptions("exists", options, OPTIONS.read);
     const { stat } = await this.calls.read(method.exists, { path }, options);
     return stat && fromWireStat(stat);
   }
 
   /** Lists the children of a znode, ordered by the bytes of their names. */
   async *children(path: string, options: ChildrenOptions = {}): AsyncGenerator<Child, void, undefined> {
-    this.checkOptions("children", options, OPTIONS.children);
+    checkOptions("children", options, OPTIONS.children);
     const { stat: withStat, data: withData } = options;
     for (let after = "", more = true; more;) {
       const page = await this.calls.read(method.listChildren, { path, after, withStat, withData }, options);
@@ -121,7 +117,7 @@ export class ZnodeClient {
    * moment is in the past.
    */
   async *tree(path: string, options: TreeOptions = {}): AsyncGenerator<TreeZnode, void, undefined> {
-    this.checkOptions("tree", options, OPTIONS.tree);
+    checkOptions("tree", options, OPTIONS.tree);
     const { data: withData, acl: withAcl, depth: depthMax } = options;
     const at = pointOf(options);
     const request = { path, withData, withAcl, depthMax, at };
@@ -137,14 +133,14 @@ export class ZnodeClient {
 
   /** Counts the descendants of a znode. */
   async count(path: string, options?: ReadOptions): Promise<number> {
-    this.checkOptions("count", options, OPTIONS.read);
+    checkOptions("count", options, OPTIONS.read);
     const { count } = await this.calls.read(method.countDescendants, { path }, options);
     return Number(count);
   }
 
   /** Creates a znode. */
   async create(path: string, data: Data = null, options: CreateOptions = {}): Promise<Created> {
-    this.checkOptions("create", options, OPTIONS.create);
+    checkOptions("create", options, OPTIONS.create);
     const request = { ...transaction.createRequest(path, data, options), createParents: options.parents };
     const created = await this.calls.write(method.create, request, options);
     return { path: created.path, stat: fromWireStat(created.stat) };
@@ -152,7 +148,7 @@ export class ZnodeClient {
 
   /** Replaces the data of a znode. */
   async set(path: string, data: Data, options: SetOptions = {}): Promise<Updated> {
-    this.checkOptions("set", options, OPTIONS.set);
+    checkOptions("set", options, OPTIONS.set);
     const request = transaction.setRequest(path, data, options);
     const { stat, created } = await this.calls.write(method.setData, request, options);
     return { stat: fromWireStat(stat), created };
@@ -163,13 +159,14 @@ export class ZnodeClient {
    * undefined, and the znode is created with its missing ancestors. Calls `change` again if another client has changed
    * the znode meanwhile, so no change is lost.
    */
-  update(path: string, change: Change, options: CallOptions = {}): Promise<Stat> {
+  async update(path: string, change: Change, options: CallOptions = {}): Promise<Stat> {
+    checkOptions("update", options, OPTIONS.call);
     return update(this, path, change, options);
   }
 
   /** Deletes a znode. Returns the number of deleted znodes, which is 1 except with `recursive`. */
   async delete(path: string, options: DeleteOptions = {}): Promise<number> {
-    this.checkOptions("delete", options, OPTIONS.delete);
+    checkOptions("delete", options, OPTIONS.delete);
     const { deleted } = await this.calls.write(method.delete, transaction.deleteRequest(path, options), options);
     return deleted;
   }
@@ -182,9 +179,9 @@ export class ZnodeClient {
     operations: O,
     options?: CallOptions,
   ): Promise<{ -readonly [K in keyof O]: OperationResult<O[K]> }> {
-    this.checkOptions("transaction", options, OPTIONS.call);
+    checkOptions("transaction", options, OPTIONS.call);
     const request = { operations: operations.map(transaction.toWireOperation) };
-    for (const operation of operations) this.calls.core.optionChecker.checkOperation(operation);
+    for (const operation of operations) checkOperation(operation);
     const { results } = await this.calls.write(method.multi, request, options);
     for (const [operation, { result }] of results.entries()) {
       const hasFailed = result.case === "error" && result.value.reason !== ErrorReason.NOT_APPLIED;
@@ -195,42 +192,42 @@ export class ZnodeClient {
 
   /** Reads the ACL of a znode. Digests are masked for callers who may not change it. */
   async getAcl(path: string, options?: ReadOptions): Promise<{ acl: AclEntry[]; stat: Stat }> {
-    this.checkOptions("getAcl", options, OPTIONS.read);
+    checkOptions("getAcl", options, OPTIONS.read);
     const { acl, stat } = await this.calls.read(method.getAcl, { path }, options);
     return { acl: fromWireAcl(acl), stat: fromWireStat(stat) };
   }
 
   /** Replaces the ACL of a znode. */
   async setAcl(path: string, acl: readonly AclEntry[], options: AclPrecondition & CallOptions = {}): Promise<Stat> {
-    this.checkOptions("setAcl", options, OPTIONS.setAcl);
+    checkOptions("setAcl", options, OPTIONS.setAcl);
     const { stat } = await this.calls.write(method.setAcl, transaction.setAclRequest(path, acl, options), options);
     return fromWireStat(stat);
   }
 
   /** Returns the caller's permissions on a znode, and the ACL entries that grant them. */
   async checkAccess(path: string, options?: ReadOptions): Promise<{ perms: number; entries: AclEntry[] }> {
-    this.checkOptions("checkAccess", options, OPTIONS.read);
+    checkOptions("checkAccess", options, OPTIONS.read);
     const reply = await this.calls.read(method.checkAccess, { path }, options);
     return { perms: reply.perms, entries: fromWireAcl(reply) };
   }
 
   /** Waits until the server has applied all transactions that were committed before the call. */
   async sync(options?: CallOptions): Promise<void> {
-    this.checkOptions("sync", options, OPTIONS.call);
+    checkOptions("sync", options, OPTIONS.call);
     await this.calls.read(method.sync, {}, options);
   }
 
   /** Watches a znode, its children or its tree. */
   watch(path: string, options: WatchOptions = {}): Watch {
-    this.checkOptions("watch", options, OPTIONS.watch);
+    checkOptions("watch", options, OPTIONS.watch);
     return new Watch(this.calls.core, path, options);
   }
 
   /**
    * Returns who leads the election at `path`; undefined if there is no leader. By default, this read is linearizable.
    */
-  leader(path: string, options: ReadOptions = {}): Promise<Leader | undefined> {
-    this.checkOptions("leader", options, OPTIONS.read);
+  async leader(path: string, options: ReadOptions = {}): Promise<Leader | undefined> {
+    checkOptions("leader", options, OPTIONS.read);
     return findLeader(this.calls, path, options);
   }
 
@@ -240,13 +237,13 @@ export class ZnodeClient {
    * A leader can be skipped if it leads only briefly, or while the caller is busy.
    */
   followLeader(path: string, options: { signal?: AbortSignal } = {}): Leaders {
-    this.checkOptions("followLeader", options, OPTIONS.followLeader);
+    checkOptions("followLeader", options, OPTIONS.followLeader);
     return followLeader(this.calls, path, options.signal);
   }
 
   /** Keeps a copy of a znode, its children or its tree in memory. Returns it when it is complete. */
-  cache<T = string>(path: string, options: CacheOptions<T> = {}): Promise<Cache<T>> {
-    this.checkOptions("cache", options, OPTIONS.cache);
+  async cache<T = string>(path: string, options: CacheOptions<T> = {}): Promise<Cache<T>> {
+    checkOptions("cache", options, OPTIONS.cache);
     return new Cache(this.calls.core, path, options).start();
   }
 }

@@ -6,7 +6,6 @@ import { ConnectionPool, type Dial } from "./connections.js";
 import { Credentials } from "./credentials.js";
 import { QuorateError } from "./errors.js";
 import { Freshness } from "./freshness.js";
-import { OptionChecker } from "./option-checker.js";
 import type { ClientOptions, Logger } from "./options.js";
 import type { OpenWatch } from "./watch.js";
 
@@ -34,7 +33,6 @@ export class Core {
   readonly failFast: boolean;
   readonly cacheStart: Pick<ClientOptions, "allowStaleStart" | "requireAccess">;
   readonly logger?: Logger;
-  readonly optionChecker: OptionChecker;
   readonly freshness: Freshness;
   readonly credentials: Credentials;
   readonly pool: ConnectionPool;
@@ -62,7 +60,6 @@ export class Core {
     this.failFast = failFast;
     this.cacheStart = { allowStaleStart: options.allowStaleStart, requireAccess: options.requireAccess };
     this.logger = logger;
-    this.optionChecker = new OptionChecker(logger);
     this.freshness = new Freshness(logger);
     this.credentials = new Credentials(token, tenant, logger, options.login);
     this.openWatch = openWatch;

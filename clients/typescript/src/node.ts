@@ -6,6 +6,7 @@ import type { Dial } from "./connections.js";
 import { Core } from "./core.js";
 import { withEnvironment } from "./environment.js";
 import { dialHttp2 } from "./http2/dial.js";
+import { checkOptions } from "./option-check.js";
 import { OPTIONS } from "./option-names.js";
 import type { CallOptions, ClientOptions } from "./options.js";
 import { SessionService } from "./proto/quorate/v1/session_pb.js";
@@ -53,11 +54,11 @@ export class Client extends ZnodeClient {
    */
   constructor(addresses: string | readonly string[] = "127.0.0.1:7181", options: NodeClientOptions = {}) {
     const { tls } = options;
+    checkOptions("Client", options, OPTIONS.nodeClient);
+    checkOptions("tls", tls, OPTIONS.tls);
     const dial: Dial = (address, signal, freshness) => dialHttp2(address, signal, { tls, freshness });
     const core = new Core(addresses, options, { dial, openWatch, hasTls: tls !== undefined });
     super(new Calls(core, RequestIds.forClient()));
-    this.checkOptions("Client", options, OPTIONS.nodeClient);
-    this.checkOptions("tls", tls, OPTIONS.tls);
   }
 
   /** Creates a client from the variables of the command line, such as `QUORATE_SERVER`. Options win over them. */
@@ -67,14 +68,14 @@ export class Client extends ZnodeClient {
   }
 
   /** Opens a session, for ephemeral znodes, locks and elections. */
-  openSession(options: SessionOptions = {}): Promise<Session> {
-    this.checkOptions("openSession", options, OPTIONS.session);
+  async openSession(options: SessionOptions = {}): Promise<Session> {
+    checkOptions("openSession", options, OPTIONS.session);
     return openSession(this.calls, options);
   }
 
   /** Lists the sessions of all clients. Needs the scope `cluster:read`, or `tenant:admin` in a tenant. */
   async sessions(options?: CallOptions): Promise<ListedSession[]> {
-    this.checkOptions("sessions", options, OPTIONS.call);
+    checkOptions("sessions", options, OPTIONS.call);
     const all: ListedSession[] = [];
     for (;;) {
       const page = await this.calls.read(SessionService.method.listSessions, { after: all.at(-1)?.id }, options);
@@ -85,13 +86,13 @@ export class Client extends ZnodeClient {
 
   /** Ends the session of any client. Needs the scope `cluster:admin`, or `tenant:admin` in a tenant. */
   async endSession(id: bigint, options?: CallOptions): Promise<void> {
-    this.checkOptions("endSession", options, OPTIONS.call);
+    checkOptions("endSession", options, OPTIONS.call);
     await this.calls.call(SessionService.method.endSession, { sessionId: id }, options);
   }
 
   /** Returns a candidate for the election at `path`, which stands again whenever its leadership or session ends. */
   candidate(path: string, options: CandidateOptions = {}): Candidate {
-    this.checkOptions("candidate", options, OPTIONS.candidate);
+    checkOptions("candidate", options, OPTIONS.candidate);
     return new Candidate(this.calls, path, options);
   }
 

@@ -9,6 +9,7 @@ import { hasReason, QuorateError } from "./errors.js";
 import { keepAlive, keepAliveIntervalMs, type OpenedSession } from "./keep-alive.js";
 import { Latest } from "./latest.js";
 import { LossCause } from "./loss-cause.js";
+import { checkOptions } from "./option-check.js";
 import { OPTIONS } from "./option-names.js";
 import type { ReadOptions } from "./options.js";
 import { LockMode } from "./proto/quorate/v1/lock_pb.js";
@@ -144,7 +145,7 @@ export class Session extends ZnodeClient {
 
   /** Lists the paths of the session's ephemeral znodes, or only those that begin with `prefix`. */
   async ephemerals(prefix = "", options?: ReadOptions): Promise<string[]> {
-    this.checkOptions("ephemerals", options, OPTIONS.read);
+    checkOptions("ephemerals", options, OPTIONS.read);
     const { paths } = await this.calls.read(ZnodeService.method.getEphemerals, { prefix }, options);
     return paths;
   }
@@ -156,20 +157,20 @@ export class Session extends ZnodeClient {
    * A process that was suspended may notice a loss too late. So send `lock.token` with each change of another system,
    * and let that system reject smaller tokens than the greatest so far.
    */
-  lock<T>(path: string, work: (lock: Lock) => T | Promise<T>, options: LockOptions = {}): Promise<T> {
-    this.checkOptions("lock", options, OPTIONS.lock);
+  async lock<T>(path: string, work: (lock: Lock) => T | Promise<T>, options: LockOptions = {}): Promise<T> {
+    checkOptions("lock", options, OPTIONS.lock);
     return withLock(acquireLock(this, path, options), work);
   }
 
   /** Waits for the lock at `path`, like {@link Session.lock}, and leaves it to the caller to release it. */
-  acquireLock(path: string, options: LockOptions = {}): Promise<Lock> {
-    this.checkOptions("acquireLock", options, OPTIONS.lock);
+  async acquireLock(path: string, options: LockOptions = {}): Promise<Lock> {
+    checkOptions("acquireLock", options, OPTIONS.lock);
     return acquireLock(this, path, options);
   }
 
   /** Takes the lock at `path` if it is free, and returns undefined otherwise. The caller has to release it. */
-  tryLock(path: string, options: TryLockOptions = {}): Promise<Lock | undefined> {
-    this.checkOptions("tryLock", options, OPTIONS.tryLock);
+  async tryLock(path: string, options: TryLockOptions = {}): Promise<Lock | undefined> {
+    checkOptions("tryLock", options, OPTIONS.tryLock);
     return tryLock(this, path, LockMode.EXCLUSIVE, options);
   }
 
@@ -177,20 +178,20 @@ export class Session extends ZnodeClient {
    * Like {@link Session.lock}, but for readers: any number of them hold the lock together. A reader waits for all who
    * have asked for the exclusive lock before it, so readers cannot starve a writer.
    */
-  sharedLock<T>(path: string, work: (lock: Lock) => T | Promise<T>, options: LockOptions = {}): Promise<T> {
-    this.checkOptions("sharedLock", options, OPTIONS.lock);
+  async sharedLock<T>(path: string, work: (lock: Lock) => T | Promise<T>, options: LockOptions = {}): Promise<T> {
+    checkOptions("sharedLock", options, OPTIONS.lock);
     return withLock(acquireSharedLock(this, path, options), work);
   }
 
   /** Waits for the lock at `path`, like {@link Session.sharedLock}, and leaves it to the caller to release it. */
-  acquireSharedLock(path: string, options: LockOptions = {}): Promise<Lock> {
-    this.checkOptions("acquireSharedLock", options, OPTIONS.lock);
+  async acquireSharedLock(path: string, options: LockOptions = {}): Promise<Lock> {
+    checkOptions("acquireSharedLock", options, OPTIONS.lock);
     return acquireSharedLock(this, path, options);
   }
 
   /** Like {@link Session.acquireSharedLock}, but returns undefined if it would have to wait. */
-  trySharedLock(path: string, options: TryLockOptions = {}): Promise<Lock | undefined> {
-    this.checkOptions("trySharedLock", options, OPTIONS.tryLock);
+  async trySharedLock(path: string, options: TryLockOptions = {}): Promise<Lock | undefined> {
+    checkOptions("trySharedLock", options, OPTIONS.tryLock);
     return tryLock(this, path, LockMode.READ, options);
   }
 
@@ -199,8 +200,8 @@ export class Session extends ZnodeClient {
    * `work`. If leadership is lost meanwhile, `leadership.signal` aborts, and the call fails with its reason.
    * Others read `options.data`, such as an address, with {@link ZnodeClient.leader}.
    */
-  lead<T>(path: string, work: (leadership: Lock) => T | Promise<T>, options: LockOptions = {}): Promise<T> {
-    this.checkOptions("lead", options, OPTIONS.lock);
+  async lead<T>(path: string, work: (leadership: Lock) => T | Promise<T>, options: LockOptions = {}): Promise<T> {
+    checkOptions("lead", options, OPTIONS.lock);
     return lead(this, path, work, options);
   }
 

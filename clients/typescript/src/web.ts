@@ -11,6 +11,7 @@ import { ConnectTransport } from "./connect-transport.js";
 import { type Connection, type Dial, withinDialLimit } from "./connections.js";
 import { Core } from "./core.js";
 import { PREFIX_BYTES } from "./http2/framing.js";
+import { checkOptions } from "./option-check.js";
 import { OPTIONS } from "./option-names.js";
 import type { ClientOptions } from "./options.js";
 import { monitorResponse } from "./reply-monitor.js";
@@ -34,12 +35,12 @@ const GRPC_WEB_HEADERS = { "content-type": "application/grpc-web+proto", "x-grpc
 export class Client extends ZnodeClient {
   /** @param addresses URLs of the gRPC ports of any servers, such as `https://a.example:7181`. */
   constructor(addresses: string | readonly string[], options: ClientOptions = {}) {
+    checkOptions("Client", options, OPTIONS.client);
     const hasChoice = [addresses].flat().join().includes(",");
     const dial: Dial = (address, signal) => dialWeb(address, signal, hasChoice, core.silenceAdvice);
     const platform = { dial, openWatch: subscribe, hasTls: false, limitWithoutTls: LIMIT_WITHOUT_TLS };
     const core = new Core(addresses, options, platform);
     super(new Calls(core, RequestIds.forClient()));
-    this.checkOptions("Client", options, OPTIONS.client);
   }
 
   /** Ends all calls, watches and caches. */

@@ -6,6 +6,7 @@ import { LinkedAbortController, sleep } from "../abort.js";
 import type { ZnodeClient } from "../client.js";
 import { hasReason, QuorateError } from "../errors.js";
 import { type Health, passesSoon, type StartOptions, Upkeep } from "../health.js";
+import { checkOptions } from "../option-check.js";
 import { OPTIONS } from "../option-names.js";
 import { Backoff, persist } from "../retry.js";
 import { openSession, type Session } from "../session.js";
@@ -34,8 +35,13 @@ export class Services {
    * Registers an instance, and keeps it registered until {@link Registration.close}: if its session expires, another
    * session registers it again. Returns when the instance is listed.
    */
-  register(service: string, instance: string, data: Data = null, options: RegisterOptions = {}): Promise<Registration> {
-    this.client.calls.core.optionChecker.check("register", options, OPTIONS.register);
+  async register(
+    service: string,
+    instance: string,
+    data: Data = null,
+    options: RegisterOptions = {},
+  ): Promise<Registration> {
+    checkOptions("register", options, OPTIONS.register);
     return new Registration(this.client, join(join(this.path, service), instance), data, options).start();
   }
 

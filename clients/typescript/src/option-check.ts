@@ -1,14 +1,9 @@
-// OptionChecker: warns of options that a call does not have. Such a mistake is otherwise silent, and can be grave:
-// `{ ephemeral: true }` creates a persistent znode, and `{ ifMzxid }` writes without a condition.
-//
-// It is no error, because programs that pass further properties have to keep working.
+// Refuses options that a call does not have. Ignoring them can be grave: `{ ephemeral: true }` would create a
+// persistent znode, and `{ ifMzxid }` would write without a condition.
 
+import { QuorateError } from "./errors.js";
 import { OPERATIONS, type OptionNames } from "./option-names.js";
-import type { Logger } from "./options.js";
 import type { Operation } from "./transaction.js";
-
-/** A client gives each warning once, and no more than these, because the names may come from data. */
-const WARNINGS_MAX = 100;
 
 /** Guesses that do not resemble the right option: the guess in lowercase, that option, and what to write. */
 const GUESSES: readonly (readonly [guess: string, option: string, written: string])[] = [
@@ -27,38 +22,22 @@ const GUESSES: readonly (readonly [guess: string, option: string, written: strin
   ["wait", "timeoutMs", "timeoutMs"],
 ];
 
+/** @internal `call` names the method for the error. */
+export function checkOptions(call: string, options: unknown, known: OptionNames): void {
+  if (options === undefined || options === null) return;
+  if (typeof options !== "object") {
+    throw new QuorateError("BAD_ARGUMENTS", `the last argument of ${call} has to be an object; ${listOf(known)}`);
+  }
+  for (const name of Object.keys(options)) {
+    if (known.has(name) || Reflect.get(options, name) === undefined) continue;
+    throw new QuorateError("BAD_ARGUMENTS", `${call} has no option \`${name}\`; ${adviceFor(name, known)}`);
+  }
+}
+
 /** @internal */
-export class OptionChecker {
-  readonly #logger: Logger;
-  readonly #warnings = new Set<string>();
-
-  constructor(logger: Logger = console) {
-    this.#logger = logger;
-  }
-
-  /** `call` names the method for the warning. */
-  check(call: string, options: unknown, known: OptionNames): void {
-    if (options === undefined || options === null) return;
-    if (typeof options !== "object") {
-      this.#warn(`${call} ignores its last argument, which has to be an object; ${listOf(known)}`);
-      return;
-    }
-    for (const name of Object.keys(options)) {
-      if (known.has(name) || Reflect.get(options, name) === undefined) continue;
-      this.#warn(`${call} ignores the unknown option \`${name}\`; ${adviceFor(name, known)}`);
-    }
-  }
-
-  checkOperation(operation: Operation): void {
-    const found = Object.entries(OPERATIONS).find(([kind]) => kind in operation);
-    if (found) this.check(`${found[0]} in a transaction`, operation, found[1]);
-  }
-
-  #warn(message: string): void {
-    if (this.#warnings.has(message) || this.#warnings.size >= WARNINGS_MAX) return;
-    this.#warnings.add(message);
-    this.#logger.warn(message);
-  }
+export function checkOperation(operation: Operation): void {
+  const found = Object.entries(OPERATIONS).find(([kind]) => kind in operation);
+  if (found) checkOptions(`${found[0]} in a transaction`, operation, found[1]);
 }
 
 function adviceFor(name: string, known: OptionNames): string {
