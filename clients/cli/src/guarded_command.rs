@@ -20,7 +20,7 @@ use clap::Args;
 use futures_util::FutureExt as _;
 use futures_util::future::OptionFuture;
 use quorate_client::recipes::Lock;
-use quorate_client::{Client, Error, Reason, Session, Znode};
+use quorate_client::{Client, Reason, Session, Znode};
 use quorate_json::Timestamp;
 use serde::Serialize;
 
@@ -44,6 +44,11 @@ const HOLDER_DELAY: Duration = Duration::from_secs(1);
 /// Interval of checks for another holder. A watch would wake all waiting clients at each release.
 const HOLDER_INTERVAL: Duration = Duration::from_secs(10);
 
+const GRACE: Duration = Duration::from_secs(10);
+
+/// A holder outlasts an outage of about this time.
+const OUTAGE: Duration = Duration::from_secs(10);
+
 /// Description of the command's environment and exit code, for `--help`.
 pub(crate) const COMMAND_HELP: &str = "\
 Environment variables of the command:
@@ -60,9 +65,9 @@ SIGINT, SIGQUIT and SIGHUP are not forwarded, because the terminal sends them to
 the command, too.
 
 On Linux, the processes that the command starts end when the lock is lost, also
-after kill -9 of this process. To keep one running, start it with setsid. If the
-command exits by itself, its background processes continue without the lock.
-After SIGTERM, SIGINT or SIGQUIT, the lock is kept until all of them have ended.";
+after kill -9 of this process, and when the command exits. To keep one running,
+start it with setsid. After SIGTERM, SIGINT or SIGQUIT, the lock is kept until
+all of them have ended.";
 
 /// Arguments that `lock` and `elect` share.
 #[derive(Args, Debug)]
@@ -83,18 +88,23 @@ pub(crate) struct GuardedCommand {
     #[arg(long = "try", conflicts_with = "wait")]
     only_if_free: bool,
 
-    /// Time until another client can take over when this process or its machine fails: 1s to 300s
-    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration::parse)]
-    session_timeout: Duration,
+    /// Time until another client can take over when this process or its machine fails: 1s to 300s, and at least twice
+    /// --grace [default: 25s, or 2.5 times a longer --grace; 10s without a command, or with --allow-overlap]
+    #[arg(long, value_name = "TIME", value_parser = duration::parse)]
+    session_timeout: Option<Duration>,
 
-    /// Time between SIGTERM and SIGKILL when the lock or leadership is lost
-    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration::parse)]
-    grace: Duration,
+    /// Time between SIGTERM and SIGKILL [default: 10s, as far as the session timeout allows]
+    #[arg(long, value_name = "TIME", value_parser = duration::parse)]
+    grace: Option<Duration>,
 
-    /// End the command before another client can take over: SIGTERM when no server has answered for half of the session
-    /// timeout, and SIGKILL shortly before its end, even within --grace
-    #[arg(long, requires = "command")]
+    /// End the command before another client can take over: SIGTERM when no server has answered for about half of the
+    /// session timeout, and SIGKILL shortly before its end. This is the default
+    #[arg(long, requires = "command", overrides_with = "allow_overlap")]
     no_overlap: bool,
+
+    /// Stop the command only when the lock is lost, so that it may run beside the next holder for the time of --grace
+    #[arg(long, requires = "command", overrides_with = "no_overlap")]
+    allow_overlap: bool,
 
     /// Description of the holder, which other clients can read [default: host name and process id]
     #[arg(long, value_name = "TEXT")]
@@ -115,10 +125,10 @@ pub(crate) enum Outcome {
     },
 }
 
-/// The holder's znode and its fencing token, as JSON.
 /// Maximum time to wait for the last message.
 const MESSAGE_TIMEOUT: Duration = Duration::from_millis(500);
 
+/// The holder's znode and its fencing token, as JSON.
 #[derive(Serialize)]
 struct GuardDocument<'a> {
     path: &'a str,
@@ -126,11 +136,27 @@ struct GuardDocument<'a> {
 }
 
 impl GuardedCommand {
-    pub(crate) async fn open_session(&self, client: &Client) -> Result<Session, Error> {
-        match self.no_overlap {
-            true => client.open_eager_session(self.session_timeout).await,
-            false => client.open_session(self.session_timeout).await,
+    /// Whether a command has to end before the session can expire.
+    fn has_lease(&self) -> bool {
+        !self.command.is_empty() && !self.allow_overlap
+    }
+
+    pub(crate) async fn open_session(&self, client: &Client) -> Result<Session, Failure> {
+        if !self.has_lease() {
+            return Ok(client.open_session(self.session_timeout.unwrap_or(OUTAGE)).await?);
         }
+        let grace = self.grace.unwrap_or_default();
+        let timeout = self.session_timeout.unwrap_or_else(|| lease::timeout_for(grace.max(OUTAGE)));
+        let session = client.open_eager_session(timeout).await?;
+        // The servers may grant less than was asked for.
+        let granted = session.timeout();
+        if grace > granted / 2 {
+            close_session(session).await;
+            let advice = "raise --session-timeout, lower --grace, or add --allow-overlap";
+            let problem = format!("--grace {grace:?} is more than half of the session timeout, {granted:?}");
+            return Err(Failure::Usage(format!("{problem}: {advice}")));
+        }
+        Ok(session)
     }
 
     /// Closes the session. Then says that a holder without a command has given up `what`.
@@ -221,11 +247,12 @@ impl GuardedCommand {
         let mut lost = pin!(guard.lost().map(|error| error.message().to_owned()));
         let mut lease = tokio::select! {
             biased;
-            lease = OptionFuture::from(self.no_overlap.then(|| Lease::begin(session))) => lease,
+            lease = OptionFuture::from(self.has_lease().then(|| Lease::begin(session, self.grace))) => lease,
             reason = &mut lost => return Ok(Outcome::Lost { reason, is_interrupted: false }),
         };
+        let grace = self.grace.unwrap_or(GRACE);
         let mut child =
-            ChildProcess::start(&self.command, &variables, self.grace, lease.as_ref().map(Lease::duration))?;
+            ChildProcess::start_under_lock(&self.command, &variables, grace, lease.as_ref().map(Lease::duration))?;
         let mut is_interrupted = false;
         let reason = loop {
             tokio::select! {
@@ -234,7 +261,7 @@ impl GuardedCommand {
                     true => child.signal(supervisor::RENEW),
                     false => {
                         let why = session.explain_silence();
-                        break format!("no server has confirmed the session in time (--no-overlap): {why}");
+                        break format!("no server has confirmed the session in time: {why}");
                     }
                 },
                 code = child.wait() => return Ok(Outcome::Done { code: code?, is_interrupted }),
@@ -251,7 +278,7 @@ impl GuardedCommand {
         tokio::select! {
             stopped = child.stop() => stopped?,
             // Another client may have the lock already.
-            false = guard.lost().map(|_| guard.is_held()), if self.no_overlap => child.kill(),
+            false = guard.lost().map(|_| guard.is_held()), if self.has_lease() => child.kill(),
         }
         child.wait().await?;
         let _ = printed.await;

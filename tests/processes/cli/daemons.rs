@@ -90,22 +90,12 @@ fn process_1_waits_for_the_service_and_reaps_orphans_and_ends_at_sigterm() {
 }
 
 #[test]
-fn no_overlap_leaves_no_time_to_stop_if_the_lock_is_taken_away() {
+fn command_has_no_time_to_stop_if_the_lock_is_taken_away() {
     let server = Server::start();
     let cli = Cli::of(&server);
     let script = "trap 'sleep 30; echo stopped; exit' TERM; echo started; while :; do sleep 0.1; done";
-    let mut holder = cli.start(&[
-        "lock",
-        "/l",
-        "--no-overlap",
-        "--grace=60s",
-        "--session-timeout=300s",
-        "--exec",
-        "--",
-        "sh",
-        "-c",
-        script,
-    ]);
+    let mut holder =
+        cli.start(&["lock", "/l", "--grace=60s", "--session-timeout=300s", "--exec", "--", "sh", "-c", script]);
     assert_eq!(holder.next_line(), "started");
     take_lock_away(&cli, "/l");
     assert_eq!(check_exit(holder, 8, "was lost").stdout, "");
@@ -121,9 +111,7 @@ async fn strict_no_overlap_outlasts_an_election_and_ends_the_service_of_a_lost_h
         |ids: &[u8]| Cli::at(&ids.iter().map(|id| ensemble.server(*id).address("grpc")).collect::<Vec<_>>().join(","));
     let alone = at(&[leader]);
     let others = at(&ensemble.others(leader));
-    let start = |cli, path, timeout| {
-        Succession::start(cli, &others, path, &["--no-overlap", "--grace=60s", "--session-timeout", timeout], false)
-    };
+    let start = |cli, path, timeout| Succession::start(cli, &others, path, &["--session-timeout", timeout], false);
     let all = at(&[1, 2, 3]);
     let healthy = ["/a", "/b", "/c"].map(|path| start(&all, path, "10s"));
     let patient = start(&alone, "/d", "12s");
@@ -131,9 +119,9 @@ async fn strict_no_overlap_outlasts_an_election_and_ends_the_service_of_a_lost_h
     let hanging = start(&all, "/f", "6s");
     hanging.leader.signal("STOP");
     ensemble.server(leader).pause();
-    assert_eq!(hasty.finish(8, "--no-overlap"), "");
+    assert_eq!(hasty.finish(8, "confirmed the session in time"), "");
     assert_eq!(hanging.finish(8, "was lost"), "");
-    assert_eq!(patient.finish(8, "--no-overlap"), "stopped\n");
+    assert_eq!(patient.finish(8, "confirmed the session in time"), "stopped\n");
     healthy.iter().for_each(|succession| succession.leader.terminate());
     assert_eq!(healthy.map(|succession| succession.finish(128 + 15, "")), ["stopped\n"; 3]);
 }

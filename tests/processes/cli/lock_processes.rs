@@ -32,7 +32,7 @@ fn all_processes_end_when_the_holder_is_killed() {
     let wait_for_end =
         |pids: [u32; 3]| wait::until_blocking("the end of the processes", || !pids.into_iter().any(is_running));
     for guard in [["lock", "/a"], ["elect", "/b"]] {
-        let mut holder = start(&cli, guard, "600s", &script);
+        let mut holder = start(&cli, guard, "100s", &script);
         let pids = read_pids(|| holder.next_line());
         holder.signal("KILL");
         wait_for_end(pids);
@@ -89,11 +89,29 @@ fn all_processes_have_ended_when_the_loss_of_the_lock_is_reported() {
 }
 
 #[test]
-fn command_that_exits_can_leave_a_service_running() {
+fn processes_that_a_command_leaves_end_before_the_lock_is_released() {
     let server = Server::start();
-    let mut holder = start(&Cli::of(&server), ["lock", "/a"], "200ms", "sleep 600 >/dev/null 2>&1 & echo $!; exit 3");
-    let service = holder.next_line().parse().unwrap();
+    let cli = Cli::of(&server);
+    for guard in [["lock", "/a"], ["elect", "/a"]] {
+        let work = tempfile::NamedTempFile::new().unwrap();
+        let script = format!("{PROCESSES} while [ -e {} ]; do sleep 0.02; done; exit 3", work.path().display());
+        let mut holder = start(&cli, guard, "200ms", &script);
+        let pids = read_pids(|| holder.next_line());
+        drop(work);
+        cli.start(&["lock", "/a"]).next_line();
+        assert!(!pids.into_iter().any(is_running));
+        check_exit(holder, 3, "which the command has left");
+        take_lock_away(&cli, "/a");
+    }
+}
+
+#[test]
+fn command_that_exits_can_leave_a_daemon_running() {
+    let server = Server::start();
+    let script = "setsid sleep 600 >/dev/null 2>&1 & echo $!; exit 3";
+    let mut holder = start(&Cli::of(&server), ["lock", "/a"], "200ms", script);
+    let daemon = holder.next_line().parse().unwrap();
     check_exit(holder, 3, "");
-    assert!(is_running(service));
-    send_signal(service, "KILL");
+    assert!(is_running(daemon));
+    send_signal(daemon, "KILL");
 }

@@ -3,7 +3,7 @@
 use std::os::unix::process::ExitStatusExt as _;
 use std::time::{Duration, Instant};
 
-use quorate_tests::harness::{Faults, Server, ServerOptions, is_running, strict, wait};
+use quorate_tests::harness::{Faults, Server, ServerOptions, is_running, server_binary, strict, wait};
 
 use super::{Cli, CommandOutput, RunningCommand};
 
@@ -242,6 +242,7 @@ fn command_is_stopped_when_its_lock_is_lost() {
             timeout,
             "--grace",
             grace,
+            "--allow-overlap",
             "--exec",
             "--",
             "sh",
@@ -266,12 +267,52 @@ fn command_is_stopped_when_its_lock_is_lost() {
 }
 
 #[test]
+fn session_timeout_has_room_for_the_grace() {
+    let server = Server::start();
+    let cli = Cli::of(&server);
+    let binary = server_binary().display().to_string();
+    let lock = |options: &str| {
+        let sessions = ["--", &binary, "sessions", "--output=json"];
+        cli.run(&Vec::from_iter(["lock", "/a"].into_iter().chain(options.split_whitespace()).chain(sessions)))
+    };
+    for (options, timeout_ms) in [
+        ("", 25_000),
+        ("--grace 1s", 25_000),
+        ("--grace 40s", 100_000),
+        ("--grace 30s --session-timeout 60s --no-overlap", 60_000),
+        ("--session-timeout 15s", 15_000),
+        ("--grace 200s --allow-overlap", 10_000),
+    ] {
+        let output = lock(options);
+        assert!(output.stdout.contains(&format!(r#""timeout_ms":{timeout_ms},"#)), "{options}: {output:?}");
+    }
+    for options in ["--grace 31s --session-timeout 60s", "--grace 200s"] {
+        let output = lock(options);
+        assert_eq!((output.code, output.stderr.contains("more than half")), (2, true), "{options}: {output:?}");
+    }
+}
+
+#[test]
+fn command_of_a_holder_that_hangs_is_dead_before_the_next_one_starts() {
+    let server = Server::start();
+    let cli = Cli::of(&server);
+    let script = "trap '' TERM; echo $$; exec sleep 600";
+    let mut holder = cli.start(&["lock", "/a", "--session-timeout", SESSION_TIMEOUT, "--", "sh", "-c", script]);
+    let pid = holder.next_line().parse().unwrap();
+    holder.signal("STOP");
+    cli.start(&["lock", "/a"]).next_line();
+    assert!(!is_running(pid));
+    holder.signal("CONT");
+    check_exit(holder, 8, "was lost");
+}
+
+#[test]
 fn command_can_clean_up_after_its_lock_is_lost_while_standard_error_is_closed() {
     let server = Server::start();
     let cli = Cli::of(&server);
     // A message of `sh` on the closed pipe would end `sh` before the trap runs.
     let script = "exec 2>/dev/null; trap 'echo cleaned up; exit 3' TERM; echo ready; while :; do sleep 0.02; done";
-    let mut holder = cli.start(&["lock", "/locks/a", "--exec", "--", "sh", "-c", script]);
+    let mut holder = cli.start(&["lock", "/locks/a", "--allow-overlap", "--exec", "--", "sh", "-c", script]);
     assert_eq!(holder.next_line(), "ready");
     holder.child.stderr = None;
     take_lock_away(&cli, "/locks/a");
@@ -338,8 +379,11 @@ fn elect_runs_one_leader_at_a_time_and_repeats() {
     let start = |name: &str, options: &[&str], script: &str| {
         cli.start(&[&arguments[..], &[name], options, &["--exec", "--", "sh", "-c", script]].concat())
     };
-    let mut first =
-        start("first", &["--session-timeout", SESSION_TIMEOUT], "echo first leads; while :; do sleep 0.02; done");
+    let mut first = start(
+        "first",
+        &["--session-timeout", SESSION_TIMEOUT, "--allow-overlap"],
+        "echo first leads; while :; do sleep 0.02; done",
+    );
     assert_eq!(first.next_line(), "first leads");
     let leader = &contenders(&cli, "/leaders/a")[0];
     assert_eq!(cli.run_ok(&["get", &format!("/leaders/a/{leader}")]), "first");

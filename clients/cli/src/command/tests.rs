@@ -61,6 +61,7 @@ fn valid_arguments_are_accepted() {
         "watch /a --from 0x100000002.3",
         "lock /a",
         "lock /a --no-overlap -- x",
+        "lock /a --no-overlap --allow-overlap -- x",
         "lock /a --exec -- make -j --wait 3",
         "lock -s /a -w 1s --session-timeout 5s --grace 1s --data me --exec -- x",
         "elect /a --repeat --exec -- x",

@@ -18,7 +18,7 @@ use crate::text::data_on_a_line;
 
 const EXAMPLES: &str = "\
 Examples:
-  quorate elect /leaders/cron --no-overlap --exec -- ./scheduler
+  quorate elect /leaders/cron --exec -- ./scheduler
   quorate elect /leaders/cron --repeat --exec -- ./scheduler   whenever elected
   quorate elect /leaders/cron --data host-7                    until interrupted
   quorate elect /leaders/cron --observe                        print each leader

@@ -12,7 +12,7 @@ use crate::signals::Signals;
 
 const EXAMPLES: &str = "\
 Examples:
-  quorate lock /locks/deploy --no-overlap --exec -- make deploy
+  quorate lock /locks/deploy --exec -- make deploy
   quorate lock /locks/report --wait 1s --exec -- ./report   give up after 1 s
   quorate lock /locks/report --try --exec -- ./report       only if it is free
   quorate lock /locks/data -s --exec -- ./read              shared with readers

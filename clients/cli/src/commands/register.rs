@@ -91,7 +91,7 @@ impl Register {
         self.check_path(client).await?;
         let mut signals = Signals::new()?;
         let has_command = !self.command.is_empty();
-        let mut child = has_command.then(|| ChildProcess::start(&self.command, &[], self.grace, None)).transpose()?;
+        let mut child = has_command.then(|| ChildProcess::start(&self.command, self.grace)).transpose()?;
         let mut instance = None;
         let mut end = tokio::select! {
             end = wait_for_end(&mut child, &mut signals) => end,

@@ -18,21 +18,24 @@ use crate::exit::Failure;
 pub(crate) struct ChildProcess(Child);
 
 impl ChildProcess {
-    /// Starts the command with these further environment variables. `grace` is the time between SIGTERM and SIGKILL.
-    /// With a `lease`, the command is killed unless it gets [`supervisor::RENEW`] within each such time.
-    pub(crate) fn start(
+    /// Starts the command. `grace` is the time between SIGTERM and SIGKILL.
+    pub(crate) fn start(command: &[OsString], grace: Duration) -> Result<ChildProcess, Failure> {
+        ChildProcess::spawn(command, grace, separate_from_group)
+    }
+
+    /// Starts a command whose processes all end with it, with these further environment variables. With a `lease`, the
+    /// command is killed unless it gets [`supervisor::RENEW`] within each such time.
+    pub(super) fn start_under_lock(
         command: &[OsString],
         variables: &[(&str, &str)],
         grace: Duration,
         lease: Option<Duration>,
     ) -> Result<ChildProcess, Failure> {
         ChildProcess::spawn(command, grace, |run| {
+            run.arg("--under-lock");
             run.args(lease.map(|lease| format!("--lease={}", lease.as_millis())));
             run.envs(variables.iter().copied());
-            // The supervisor has to survive a signal to the group of this program.
-            if !io::stdin().is_terminal() {
-                run.process_group(0);
-            }
+            separate_from_group(run);
         })
     }
 
@@ -84,6 +87,13 @@ impl ChildProcess {
             // An error means that the process has ended.
             let _ = kill_process(pid, signal);
         }
+    }
+}
+
+/// The supervisor has to survive a signal to the group of this program.
+fn separate_from_group(run: &mut Command) {
+    if !io::stdin().is_terminal() {
+        run.process_group(0);
     }
 }
 

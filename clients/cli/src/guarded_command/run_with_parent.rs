@@ -33,6 +33,10 @@ pub struct RunWithParent {
     #[arg(long, value_name = "MILLISECONDS")]
     lease: Option<u64>,
 
+    /// Stop the processes that the command leaves behind
+    #[arg(long)]
+    under_lock: bool,
+
     /// Command and its arguments
     #[arg(last = true, required = true)]
     command: Vec<OsString>,
@@ -64,7 +68,7 @@ impl RunWithParent {
         if let Some(grace_ms) = self.supervise {
             let grace = Duration::from_millis(grace_ms);
             let lease = self.lease.map(Duration::from_millis);
-            return Ok(Supervisor::start(&self.command, grace, lease)?.run().await);
+            return Ok(Supervisor::start(&self.command, grace, lease)?.run(self.under_lock).await);
         }
         let Some((program, arguments)) = self.command.split_first() else { return Ok(CANNOT_START) };
         let error = Command::new(program).args(arguments).exec();

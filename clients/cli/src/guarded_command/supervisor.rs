@@ -2,9 +2,9 @@
 //! `lock` cannot do after `kill -9`.
 //!
 //! On Linux the supervisor adopts orphans, so all processes of the command stay its descendants, in any process group.
-//! Daemons, which have a session of their own, are left alone. So are the processes of a command that exits by
-//! itself: scripts start services in the background under a lock. If the command was asked to end, the supervisor waits
-//! for all of them: a start script ends at once, while its service still works.
+//! Daemons, which have a session of their own, are left alone. If the command was asked to end, the supervisor waits
+//! for all other processes: a start script ends at once, while its service still works. If a command under a lock exits
+//! by itself, the supervisor stops them, because they would work beside the next holder.
 
 use std::collections::HashMap;
 use std::ffi::OsString;
@@ -31,6 +31,9 @@ pub(super) const RENEW: Signal = Signal::URG;
 
 /// Time after which the user is told why a command that has ended still counts as running.
 const REPORT_AFTER: Duration = Duration::from_secs(10);
+
+/// Time that the processes of a command get to follow it, or to become daemons: `setsid x &` returns before it acts.
+const DETACH_TIME: Duration = Duration::from_secs(1);
 
 /// Interval of checks whether stopped processes have ended. Only the end of a child causes a signal.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -71,7 +74,7 @@ impl Supervisor {
     }
 
     /// Returns the command's exit code.
-    pub(super) async fn run(mut self) -> u8 {
+    pub(super) async fn run(mut self, is_under_lock: bool) -> u8 {
         let code = loop {
             let signal = self.next_signal().await;
             self.handle(signal).await;
@@ -83,6 +86,8 @@ impl Supervisor {
         let hangup = (self.was_hung_up && code == signals::exit_code(Signal::HUP)).then_some(Signal::HUP);
         if let Some(signal) = self.asked_by.or(hangup) {
             self.wait_for_descendants(signal).await;
+        } else if is_under_lock {
+            self.stop_leftovers().await;
         }
         code
     }
@@ -134,9 +139,7 @@ impl Supervisor {
         unaware.retain(|process| Some(process.group) != group || process.ignores(signal));
         self.signal_all(Signal::TERM, &unaware);
         let mut report_at = Some(Instant::now() + REPORT_AFTER);
-        // A listing can miss a process whose parent exits meanwhile, so an empty one is repeated.
-        let any = || descendants().pop().or_else(|| descendants().pop()).map(|process| process.pid);
-        while let Some(pid) = self.reap().then(any).flatten().or(self.has_unlisted().then_some(self.command)) {
+        while let Some(pid) = self.find_leftover() {
             if report_at.take_if(|at| *at <= Instant::now()).is_some() {
                 let message = format!("quorate: the command has ended; waiting for its process {pid}");
                 tokio::task::spawn_blocking(move || print_message(message));
@@ -145,6 +148,32 @@ impl Supervisor {
                 self.handle(signal).await;
             }
         }
+    }
+
+    /// Stops the processes that the command has left when it exited by itself.
+    async fn stop_leftovers(&mut self) {
+        let exited_at = Instant::now();
+        while let Some(pid) = self.find_leftover() {
+            if self.is_told_to_kill().await {
+                return self.stop(Duration::ZERO).await;
+            }
+            if exited_at.elapsed() >= DETACH_TIME {
+                let advice = "`wait` for it, or start a daemon with `setsid`";
+                let message = format!("quorate: stopping the process {pid}, which the command has left: {advice}");
+                // A full pipe can block the message. The processes must end nevertheless.
+                let printed = tokio::task::spawn_blocking(move || print_message(message));
+                self.signal_all(Signal::TERM, &descendants());
+                self.stop(self.grace).await;
+                let _ = printed.await;
+            }
+        }
+    }
+
+    /// Returns a process of the command that still runs.
+    fn find_leftover(&mut self) -> Option<Pid> {
+        // A listing can miss a process whose parent exits meanwhile, so an empty one is repeated.
+        let any = || descendants().pop().or_else(|| descendants().pop()).map(|process| process.pid);
+        self.reap().then(any).flatten().or(self.has_unlisted().then_some(self.command))
     }
 
     /// Waits for a signal, or until it is time for the next check of the processes.
