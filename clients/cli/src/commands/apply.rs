@@ -35,7 +35,7 @@ use crate::report::print_message;
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  quorate apply config/ --to /app --gitignore --exclude '.*' --dry-run
+  quorate apply config/ --to /app --exclude '.*' --dry-run
   git archive HEAD:config | quorate apply - --to /app --exclude '.*' --prune
   quorate apply staging.ndjson --to /prod/app --inherit-acl
 
@@ -63,9 +63,13 @@ pub struct Apply {
     #[arg(long, value_name = "PATTERN")]
     exclude: Vec<String>,
 
-    /// Exclude what git ignores in the directory's checkout
-    #[arg(long)]
+    /// Exclude what git ignores in the directory's checkout. This is the default for a directory
+    #[arg(long, overrides_with = "no_gitignore")]
     gitignore: bool,
+
+    /// Also apply the files that git ignores, such as generated ones
+    #[arg(long, overrides_with = "gitignore")]
+    no_gitignore: bool,
 
     /// Delete the configuration that the source lacks. Locks, registrations and the like stay
     #[arg(long)]

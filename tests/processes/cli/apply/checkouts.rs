@@ -15,7 +15,7 @@ fn excluded_files_are_neither_written_nor_pruned() {
     for file in [".env", "README.md", "#host#", "host", "host~", "a.log", "db/kept.log", "module/b.log"] {
         it.write(&format!("config/{file}"), "x");
     }
-    let all = it.run("apply config --to /app -n", 0, "unless you add --gitignore:\n  .env\n  a.log\n  host~\n");
+    let all = it.run("apply config --to /app -n --no-gitignore", 0, "");
     assert!(all.contains("create /app/.env\n"), "{all}");
 
     symlink("user@host.1", it.file("config/.#host")).unwrap();
@@ -114,8 +114,8 @@ fn settings_of_git_exclude_what_git_ignores() {
         let ignored: Vec<&str> = ignored.split(' ').collect();
         assert_eq!(Vec::from_iter(str::from_utf8(&listed).unwrap().lines()), ignored, "{setting}");
 
-        let all = it.run("apply config --to /app -n", 0, &format!("--gitignore:\n  {}\n", ignored.join("\n  ")));
-        let rest = it.run("apply config --to /app -n --gitignore", 0, "");
+        let all = it.run("apply config --to /app -n --no-gitignore", 0, "");
+        let rest = it.run("apply config --to /app -n", 0, "");
         let excluded = all.lines().filter(|line| !rest.lines().any(|kept| kept == *line));
         assert_eq!(Vec::from_iter(excluded.map(|line| line.trim_start_matches("create /app/"))), ignored);
     }
@@ -218,13 +218,14 @@ fn link_does_not_publish_what_is_excluded() {
 }
 
 #[test]
-fn source_that_git_ignores_is_applied_with_a_warning() {
+fn source_that_git_ignores_is_applied_only_on_request() {
     let it = Project::new();
     it.write(".git/HEAD", "").write(".gitignore", "/out/").write("out/db/host", "x").write("config/host", "x");
-    for (source, warns) in [("out --gitignore", true), ("out/db --gitignore", true), ("out", true), ("config", false)] {
-        let output = run_to_end(it.command(&format!("apply {source} --to /app -n")), b"");
-        assert_eq!(output.stderr.contains("git ignores the source as a whole"), warns, "{source}");
-        assert!(check(output, 0, "").ends_with("/host\n"));
+    for source in ["out", "out/db", "out --gitignore"] {
+        it.run(&format!("apply {source} --to /app -n"), 1, "git ignores this directory: add --no-gitignore");
+    }
+    for source in ["out --no-gitignore", "config"] {
+        assert!(it.run(&format!("apply {source} --to /app -n"), 0, "").ends_with("/host\n"));
     }
 }
 

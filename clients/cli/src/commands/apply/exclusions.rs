@@ -2,14 +2,13 @@
 //!
 //! Paths are those of files, relative to the top of the source, and begin with a slash.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::HashSet;
 use std::path::Path;
 
+use super::directory::at;
 use super::patterns::Patterns;
-use crate::acl_rewrite::print_list;
 use crate::exit::Failure;
 use crate::exposure::lineage_of;
-use crate::report::print_message;
 
 #[derive(Default)]
 pub(super) struct Exclusions {
@@ -20,8 +19,6 @@ pub(super) struct Exclusions {
     skipped: HashSet<String>,
     /// Directories that are not covered, so that the entries in them need no look at their ancestors.
     included: HashSet<String>,
-    /// What was read although git ignores it.
-    ignored: BTreeSet<String>,
 }
 
 impl Exclusions {
@@ -30,9 +27,16 @@ impl Exclusions {
         Ok(Exclusions { options, follows_git, ..Exclusions::default() })
     }
 
-    /// Reads the rules of git for a directory. Rules that serve only a warning need not be readable.
+    /// Reads the rules of git for a directory.
     pub(super) fn enter(&mut self, top: &Path, path: &str) -> Result<(), String> {
-        self.git.enter(top, path).or_else(|error| if self.follows_git { Err(error) } else { Ok(()) })
+        if !self.follows_git {
+            return Ok(());
+        }
+        self.git.enter(top, path)?;
+        if path == "/" && self.git.covers_top() {
+            return Err(at(top, "git ignores this directory: add --no-gitignore to apply it"));
+        }
+        Ok(())
     }
 
     /// Decides about an entry of the source.
@@ -43,9 +47,6 @@ impl Exclusions {
         }
         let ancestors: Vec<String> = self.undecided_ancestors(path).map(str::to_owned).collect();
         self.included.extend(ancestors);
-        if !self.follows_git && self.git.matches(path, is_directory) {
-            self.ignored.insert(path[1..].to_owned());
-        }
         false
     }
 
@@ -63,13 +64,6 @@ impl Exclusions {
         path != "/"
             && (self.skipped.contains(path)
                 || self.options.matches(path, is_directory)
-                || self.follows_git && self.git.matches(path, is_directory))
-    }
-
-    pub(super) fn warn_of_ignored(&self) {
-        if self.git.covers_top() {
-            print_message("warning: git ignores the source as a whole, but it is applied, even with --gitignore");
-        }
-        print_list("warning: git ignores these, but they are applied unless you add --gitignore", &self.ignored);
+                || self.git.matches(path, is_directory))
     }
 }

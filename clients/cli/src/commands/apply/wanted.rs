@@ -38,7 +38,7 @@ impl Wanted {
         let name = options.source.display();
         let is_directory = !options.reads_stdin() && file.is_dir();
         let patterns = shell_paths::with_translations(&options.exclude, is_directory.then_some(file));
-        let mut exclusions = Exclusions::new(&patterns, options.gitignore)?;
+        let mut exclusions = Exclusions::new(&patterns, !options.no_gitignore)?;
         let (sender, receiver) = mpsc::channel();
         let reader = move |file: &Path, limit: DataLimit<'_>| {
             let read = match is_directory {
@@ -46,7 +46,6 @@ impl Wanted {
                 false => read_file(file, limit, &mut exclusions),
             };
             let (contents, has_files) = read?;
-            exclusions.warn_of_ignored();
             let _ = sender.send((exclusions, has_files));
             Ok(contents)
         };
