@@ -8,6 +8,14 @@ pub(crate) fn parse(text: &str) -> Result<Duration, String> {
     if time.as_millis() == 0 { Err("the time must be greater than 0".to_owned()) } else { Ok(time) }
 }
 
+/// Does the same as [`parse`], but refuses a number alone, which zkCli takes as milliseconds.
+pub(crate) fn parse_with_unit(text: &str) -> Result<Duration, String> {
+    match text.parse::<u64>() {
+        Ok(number) => Err(format!("the unit is missing: write {number}s for seconds, or {number}ms")),
+        Err(_) => parse(text),
+    }
+}
+
 /// Does the same as [`parse`], but accepts 0.
 pub(crate) fn parse_or_zero(text: &str) -> Result<Duration, String> {
     let seconds = text.parse().ok().map(Duration::from_secs);

@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::io::{self, Read};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -16,6 +16,9 @@ use crate::exit::Failure;
 /// Maximum size of a znode's data, in bytes, that a server can be configured to accept: the longest message of
 /// ZooKeeper's clients, without its header. The default is about 1 MiB.
 pub(crate) const DATA_BYTES_MAX: usize = 16 * 1024 * 1024 - 88;
+
+/// Maximum number of changes that the servers accept in a multi.
+pub(crate) const MULTI_CHANGES_MAX: usize = 4_096;
 
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct DataInput {
@@ -59,7 +62,10 @@ impl DataInput {
                 let read = self.read_all(io::stdin().lock());
                 read.map_err(|error| Failure::io("cannot read standard input", &error))?
             }
-            (Some(text), None) => text.clone().into_bytes(),
+            (Some(text), None) => {
+                refuse_file_name(text)?;
+                text.clone().into_bytes()
+            }
             (None, None) => return Ok(None),
         };
         if bytes.len() > self.bytes_max() {
@@ -96,6 +102,14 @@ impl DataInput {
 pub(crate) fn is_stdin_redirected() -> bool {
     let file_type = fstat(io::stdin()).map(|stat| FileType::from_raw_mode(stat.st_mode));
     matches!(file_type, Ok(FileType::Fifo | FileType::RegularFile))
+}
+
+/// For Consul and curl, `@NAME` is the content of a file.
+fn refuse_file_name(text: &str) -> Result<(), Failure> {
+    let Some(file) = text.strip_prefix('@').filter(|file| Path::new(file).is_file()) else { return Ok(()) };
+    let option = shell_words::join(["--file", file]);
+    let advice = format!("for its content, use {option}; for the text itself, use `-` and standard input");
+    Err(Failure::Usage(format!("{text} names a file: {advice}")))
 }
 
 fn too_large() -> Failure {

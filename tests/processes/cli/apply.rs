@@ -198,13 +198,7 @@ fn monitor_compares_with_a_token_that_only_reads() {
 #[tokio::test]
 async fn prune_leaves_and_names_what_is_not_configuration() {
     let it = Project::new();
-    it.cli.run_lines(&[
-        "create -p /a/b/old",
-        "create -c /c",
-        "create /c/job",
-        "create -t 600000 /t",
-        "create /tenants",
-    ]);
+    it.cli.run_lines(&["create -p /a/b/old", "create -c /c", "create /c/job", "create -t 10m /t", "create /tenants"]);
     it.cli.run_lines(&["create /u", "create /u/secret x world:anyone:a"]);
     it.cli.run_lines(&["create /p x ip:127.0.0.1:cdrwa,subtree:protected:", "create /p/q"]);
     let session = it.client.open_session(WAIT_MAX).await.unwrap();

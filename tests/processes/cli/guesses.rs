@@ -265,17 +265,34 @@ fn shell_has_the_aliases_and_the_tips() {
 #[test]
 fn put_stores_the_exact_bytes_of_its_input() {
     let user = User::new();
-    for (data, base64) in [(&b"line\n"[..], "bGluZQo=\n"), (b"\0\xff\r\n", "AP8NCg==\n"), (b"", "\n")] {
+    for (data, base64) in [(&b"line\n"[..], "bGluZQo=\n"), (b"\0\xff\r\n", "AP8NCg==\n")] {
         let output = user.run(&["quorate", "put", "/a/b/c"], data);
         assert_eq!((output.code, output.stdout.as_str()), (0, ""));
-        assert_eq!(output.stderr.starts_with("warning: there is no DATA"), data.is_empty(), "{output:?}");
         assert_eq!(user.script("quorate get --base64 /a/b/c").stdout, base64);
     }
     assert!(user.script("quorate put /a/b/c 1 --output json").stdout.contains(r#""created":false"#));
-    assert!(user.script("touch f && quorate put /a @f").stderr.contains("use --file f"));
     // All but one of them find that another has created the znode.
     let at_once = user.script("seq 20 | xargs -P 20 -n 1 quorate put /x/y/z && quorate stat /x/y/z");
     assert!(at_once.stdout.contains("dataVersion = 19\n"), "{at_once:?}");
+}
+
+#[test]
+fn data_or_time_that_is_probably_not_meant_is_refused() {
+    let user = User::new();
+    for (line, advice) in [
+        ("quorate put /a $UNSET < /dev/null", "quorate put /a ''"),
+        ("touch f && quorate put /a @f", "use --file f"),
+        ("quorate create /a @f", "use --file f"),
+        ("quorate multi 'set /a @f --upsert'", "use --file f"),
+        ("quorate create /a x --ttl 60", "write 60s"),
+        ("quorate multi 'create /a x -t 60'", "write 60s"),
+    ] {
+        let output = user.script(line);
+        assert_eq!((output.code, output.stderr.contains(advice)), (2, true), "{line}: {output:?}");
+    }
+    assert_eq!(user.state(), [""; 0]);
+    let meant = user.script("quorate put /a '' && quorate put /b @g && printf @f | quorate put /c && quorate get /c");
+    assert_eq!((meant.code, meant.stdout.as_str()), (0, "@f"));
 }
 
 #[test]
@@ -296,9 +313,6 @@ fn likely_mistakes_get_a_warning_and_keep_their_effect() {
         "add `-` after the path",
     );
     check("quorate create /c && echo x | quorate create /d y", "/c\n/d\n", "");
-    check("quorate create /e x --ttl 60", "/e\n", "is 60 milliseconds; write 60s");
-    check("quorate create /f x --ttl 60ms", "/f\n", "");
-    check("quorate multi 'create /g x -t 60'", "create /g\n", "is 60 milliseconds");
     check("quorate create /h x 'jwt: local/alice:cdrwa'", "/h\n", "matches no caller: remove the space after `jwt:`");
     check("quorate create /i x jwt:lokal/alice:cdrwa", "/i\n", "the servers have no issuer `lokal`");
     check("quorate multi 'setAcl /c \"x509: CN=me:cdrwa\"'", "setAcl /c aversion=1\n", "remove the space");

@@ -35,7 +35,7 @@ async fn export_without_a_server_equals_that_of_the_server() {
         "create -s /app/jobs/job- first",
         "create -s /app/jobs/job- second",
         "delete /app/jobs/job-0000000001",
-        "create -t 600000 /app/lease",
+        "create -t 10m /app/lease",
         "create /app/team x ip:127.0.0.1:cdrwa,digest:bob:c2VjcmV0:r,subtree:protected:",
         "create /app/team/key secret",
     ]);

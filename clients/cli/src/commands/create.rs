@@ -57,29 +57,13 @@ pub struct Create {
     #[arg(short, long, conflicts_with_all = ["sequential", "ephemeral", "ttl"])]
     container: bool,
 
-    /// Time to live without children and changes (500ms, 10s or 2m; a number without a unit is in milliseconds)
-    #[arg(short, long, value_name = "TIME", value_parser = parse_ttl, conflicts_with = "ephemeral")]
-    ttl: Option<Ttl>,
+    /// Time to live without children and changes: 500ms, 10s or 2m
+    #[arg(short, long, value_name = "TIME", value_parser = duration::parse_with_unit, conflicts_with = "ephemeral")]
+    ttl: Option<Duration>,
 
     /// Create missing parents
     #[arg(short, long)]
     parents: bool,
-}
-
-/// A time to live.
-#[derive(Clone, Copy, Debug)]
-struct Ttl {
-    time: Duration,
-    has_unit: bool,
-}
-
-/// Parses a time to live. A number without a unit is in milliseconds, as in zkCli.
-fn parse_ttl(text: &str) -> Result<Ttl, String> {
-    match text.parse() {
-        Ok(0) => Err("the time must be greater than 0".to_owned()),
-        Ok(milliseconds) => Ok(Ttl { time: Duration::from_millis(milliseconds), has_unit: false }),
-        Err(_) => Ok(Ttl { time: duration::parse(text)?, has_unit: true }),
-    }
 }
 
 impl Create {
@@ -88,8 +72,8 @@ impl Create {
             (true, _, _, _) => CreateMode::Container,
             (_, true, _, false) => CreateMode::Ephemeral,
             (_, true, _, true) => CreateMode::EphemeralSequential,
-            (_, _, Some(ttl), false) => CreateMode::Ttl(ttl.time),
-            (_, _, Some(ttl), true) => CreateMode::TtlSequential(ttl.time),
+            (_, _, Some(ttl), false) => CreateMode::Ttl(ttl),
+            (_, _, Some(ttl), true) => CreateMode::TtlSequential(ttl),
             (_, _, None, false) => CreateMode::Persistent,
             (_, _, None, true) => CreateMode::PersistentSequential,
         }
@@ -106,9 +90,6 @@ impl Create {
     }
 
     pub(crate) fn add_mistakes_to(&self, mistakes: &mut LikelyMistakes) {
-        if let Some(Ttl { time, has_unit: false }) = self.ttl {
-            mistakes.add_ttl_without_unit(time);
-        }
         if let Some(acl) = self.acl.as_ref().or(self.acl_option.as_ref()) {
             mistakes.add_acl(acl);
         }

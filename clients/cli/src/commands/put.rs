@@ -1,7 +1,6 @@
 //! The command `put`.
 
 use std::io::{self, IsTerminal as _};
-use std::path::Path;
 
 use bytes::Bytes;
 use clap::Args;
@@ -44,12 +43,17 @@ impl Put {
     }
 
     pub(crate) async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
-        self.explain_input();
+        if self.reads_stdin() && io::stdin().is_terminal() {
+            print_message("type the data, and end it with Ctrl-D");
+        }
         let has_source = self.data.is_given();
         let data = self.data.or_stdin().read()?;
         // A script whose variable is empty and unquoted gets here, too.
         if !has_source && data.as_ref().is_some_and(Bytes::is_empty) {
-            print_message("warning: there is no DATA, and standard input is empty, so the znode gets empty data");
+            let line = shell_words::join(["quorate", "put", &self.path, ""]);
+            return Err(Failure::Usage(format!(
+                "there is no DATA, and standard input is empty; for empty data: {line}"
+            )));
         }
         let Written { is_created, stat } = write(client, &self.path, data).await?;
         if printer.is_json() {
@@ -57,20 +61,6 @@ impl Put {
             printer.json(&ZnodeStatDocument { path: &self.path, created: Some(is_created), stat })?;
         }
         Ok(())
-    }
-
-    /// Prints a message where the command does something else than its user may expect.
-    fn explain_input(&self) {
-        if self.reads_stdin() && io::stdin().is_terminal() {
-            print_message("type the data, and end it with Ctrl-D");
-        }
-        // Consul and curl read the file.
-        if let Some(file) = self.data.data.as_deref().and_then(|data| data.strip_prefix('@'))
-            && Path::new(file).is_file()
-        {
-            let option = shell_words::join(["--file", file]);
-            print_message(format_args!("warning: the data is the text @{file}; for the file's content, use {option}"));
-        }
     }
 }
 
