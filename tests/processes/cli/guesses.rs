@@ -296,6 +296,19 @@ fn data_or_time_that_is_probably_not_meant_is_refused() {
 }
 
 #[test]
+fn endless_input_of_a_multi_is_refused() {
+    let user = User::new();
+    for (line, limit) in [
+        ("quorate multi --file /dev/zero", "more than 64"),
+        ("yes | quorate multi", "more than 64"),
+        ("seq -f 'create /%g' 4097 | quorate multi", "more than 4096 changes"),
+    ] {
+        let output = user.script(line);
+        assert_eq!((output.code, output.stderr.contains(limit)), (1, true), "{line}: {output:?}");
+    }
+}
+
+#[test]
 fn likely_mistakes_get_a_warning_and_keep_their_effect() {
     let user = User::new();
     let check = |line: &str, stdout: &str, warning: &str| {

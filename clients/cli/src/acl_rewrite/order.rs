@@ -15,10 +15,10 @@ use crate::acl_entries::{ACL_ENTRIES_MAX, acl_bytes, is_personal, names, only_fo
 use crate::commands::import::progress_bar;
 use crate::concurrent_requests::send_until_failure;
 use crate::exposure::{lineage_of, lineages_of, parent_of};
+use crate::input::MULTI_CHANGES_MAX;
 use crate::precondition::ANY_VERSION;
 
-/// Limits of a multi that all servers accept.
-const MULTI_CHANGES_MAX: usize = 4_096;
+/// Size of a multi that all servers accept.
 const MULTI_BYTES_MAX: usize = 1 << 20;
 
 /// What a user has to know when a command has stopped.

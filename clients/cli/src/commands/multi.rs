@@ -1,17 +1,18 @@
 //! The command `multi`.
 
-use std::fs;
-use std::io::{self, Read as _};
+use std::fs::File;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Parser as _};
-use quorate_client::{Client, MultiResult, Stat};
+use quorate_client::{Client, Error, MultiResult, Reason, Stat};
 use quorate_json::StatDocument;
 use serde::Serialize;
 
 use crate::commands::change::{Change, ChangeLine};
 use crate::document::hex;
 use crate::exit::Failure;
+use crate::input::MULTI_CHANGES_MAX;
 use crate::likely_mistakes::LikelyMistakes;
 use crate::printer::Printer;
 use crate::report::usage_message;
@@ -27,6 +28,9 @@ Examples:
 All changes are made in one txn, or none. The message and the exit code are
 those of the first change that fails. A change is written like the command of
 the same name. `check` changes nothing; the multi fails if the check fails.";
+
+/// The largest txn has 17 MiB, and its text may be longer, as in base64.
+const FILE_BYTES_MAX: u64 = 64 << 20;
 
 #[derive(Args, Debug)]
 pub struct Multi {
@@ -78,15 +82,10 @@ impl Multi {
         let lines = match self.file.as_deref() {
             Some(file) if !reads_stdin => {
                 let name = file.display().to_string();
-                let read = fs::read(file).map_err(|error| Failure::io(&format!("cannot read {name}"), &error))?;
-                lines_of(&read, &name)?
+                let opened = File::open(file).map_err(|error| Failure::io(&format!("cannot read {name}"), &error))?;
+                read_lines(opened, &name)?
             }
-            _ if reads_stdin => {
-                let mut bytes = Vec::new();
-                let read = io::stdin().lock().read_to_end(&mut bytes);
-                read.map_err(|error| Failure::io("cannot read standard input", &error))?;
-                lines_of(&bytes, "standard input")?
-            }
+            _ if reads_stdin => read_lines(io::stdin().lock(), "standard input")?,
             _ => self.changes,
         };
         let changes: Vec<Change> = lines.iter().map(|line| parse(line)).collect::<Result<_, _>>()?;
@@ -109,16 +108,28 @@ impl Multi {
 }
 
 /// Returns the changes in a file, each from a line. `name` is the name of the file.
-fn lines_of(bytes: &[u8], name: &str) -> Result<Vec<String>, Failure> {
-    let text = quorate_text::to_string(bytes).map_err(|error| Failure::Usage(format!("{name}: {error}")))?;
+fn read_lines(input: impl Read, name: &str) -> Result<Vec<String>, Failure> {
+    let too_large = |limit: String| {
+        Error::new(Reason::TooLarge, format!("{name} has more than {limit}: divide it into several multis"))
+    };
+    let mut bytes = Vec::new();
+    let read = input.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes);
+    if read.map_err(|error| Failure::io(&format!("cannot read {name}"), &error))? as u64 > FILE_BYTES_MAX {
+        return Err(too_large(quorate_text::size::format(FILE_BYTES_MAX)).into());
+    }
+    let text = quorate_text::to_string(&bytes[..]).map_err(|error| Failure::Usage(format!("{name}: {error}")))?;
     let lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
-    Ok(lines.map(str::to_owned).collect())
+    let lines: Vec<String> = lines.take(MULTI_CHANGES_MAX + 1).map(str::to_owned).collect();
+    if lines.len() > MULTI_CHANGES_MAX {
+        return Err(too_large(format!("{MULTI_CHANGES_MAX} changes")).into());
+    }
+    Ok(lines)
 }
 
 fn parse(line: &str) -> Result<Change, Failure> {
-    let words = shell_words::split(line).map_err(|error| Failure::Usage(format!("`{line}`: {error}")))?;
-    let parsed = ChangeLine::try_parse_from(words).map(|line| line.change);
-    parsed.map_err(|error| Failure::Usage(format!("`{line}`: {}", usage_message(&error))))
+    let invalid = |problem: String| Failure::Usage(format!("`{}`: {problem}", text::shorten(line)));
+    let words = shell_words::split(line).map_err(|error| invalid(error.to_string()))?;
+    ChangeLine::try_parse_from(words).map(|line| line.change).map_err(|error| invalid(usage_message(&error)))
 }
 
 impl Changes {
@@ -256,9 +267,9 @@ mod tests {
 
     #[test]
     fn file_has_a_change_on_each_line() {
-        let lines = lines_of(b"\xef\xbb\xbf# all\n\n  create /a\nset /a x # y\r\n", "changes.txt");
+        let lines = read_lines(&b"\xef\xbb\xbf# all\n\n  create /a\nset /a x # y\r\n"[..], "changes.txt");
         assert_eq!(lines.expect("text"), ["create /a", "set /a x # y"]);
-        let error = lines_of(b"create /a\nset /a \xe4", "changes.txt").expect_err("not UTF-8").to_string();
+        let error = read_lines(&b"create /a\nset /a \xe4"[..], "changes.txt").expect_err("not UTF-8").to_string();
         assert!(error.starts_with("changes.txt: line 2 "), "{error}");
     }
 }
