@@ -18,7 +18,7 @@ mod snapshot_verifier;
 use std::process::ExitCode;
 
 use clap::Subcommand;
-use quorate_cli::{Failure, Global, Printer, with_exit_codes};
+use quorate_cli::{Failure, Freshness, Global, Printer, with_exit_codes};
 use serde::Serialize;
 
 pub(crate) use self::offline_source::OfflineSource;
@@ -60,9 +60,14 @@ pub(crate) enum Snapshot {
 pub(crate) async fn run(command: Command, global: Global) -> ExitCode {
     // `restore` reads --tenant and QUORATE_TENANT itself: they name the tenant to restore. They must not limit the
     // client to the znodes of this tenant.
-    let global = Global { tenant: None, ignores_tenant_variable: true, ..global };
+    let mut global = Global { tenant: None, ignores_tenant_variable: true, ..global };
+    let is_local = global.consistency == Some(Freshness::Local);
+    // The client of each other command refuses the option.
+    if matches!(command, Command::Backup(_)) {
+        global.consistency = None;
+    }
     quorate_cli::run_with(global, async |client, printer| match command {
-        Command::Backup(backup) => backup.run(client, printer).await,
+        Command::Backup(backup) => backup.run(client, is_local, printer).await,
         Command::Restore(restore) => restore.run(client, printer).await,
         Command::ExportZookeeper(export) => export.run(client, printer).await,
         Command::Recover(recover) => recover.run(printer),

@@ -82,7 +82,7 @@ pub struct Global {
     #[arg(long, global = true, value_name = "TIME", default_value = "10s", value_parser = duration::parse)]
     pub timeout: Duration,
 
-    /// How new the state has to be that `get`, `ls`, `stat`, `tree`, `export` and `watch` show
+    /// How new the state has to be that `get`, `ls`, `stat`, `tree`, `export`, `watch` and `backup` show
     #[arg(long, global = true, value_enum, value_name = "LEVEL")]
     pub consistency: Option<Freshness>,
 
@@ -146,7 +146,9 @@ impl Global {
     /// settings.
     pub(crate) fn build_client(&self, builder: Builder) -> Result<Client, Failure> {
         if self.consistency.is_some() {
-            return Err(Failure::Usage("--consistency is only for get, ls, stat, tree, export and watch".to_owned()));
+            return Err(Failure::Usage(
+                "--consistency is only for get, ls, stat, tree, export, watch and backup".to_owned(),
+            ));
         }
         let builder = self.add_tenant(self.add_token(builder)?);
         // An equal share for each server leaves time for the other servers if one does not respond.

@@ -46,7 +46,7 @@ pub use self::commands::undo::Undo;
 pub use self::confirm::confirm;
 pub use self::document::parse_id;
 pub use self::exit::{EXIT_CODES, Failure, with_exit_codes};
-pub use self::global::{Global, OutputFormat};
+pub use self::global::{Freshness, Global, OutputFormat};
 pub use self::password::note_password;
 pub use self::past::Past;
 pub use self::printer::Printer;

@@ -24,10 +24,12 @@ Examples:
   quorate backup - | gzip > all.snapshot.gz
   quorate backup --keep 14 /var/backups/quorate
   quorate backup nightly.snapshot --force --output json
+  quorate backup rescued.snapshot --consistency local     without a quorum
 
-The file has the exact state as of one zxid; clients can go on writing. The file
-is verified as it arrives, and gets its name once it is complete and on disk. It
-contains all znodes regardless of ACLs: protect it like the servers' own data.
+The file has every write that was acknowledged before the command began; clients
+can go on writing. It is verified as it arrives, and gets its name once it is
+complete and on disk. It contains all znodes regardless of ACLs: protect it like
+the servers' own data.
 Backups need the scope cluster:backup. Without an auth file, they need the
 operator's password once a client has set an ACL: add --password-file with the
 file operator.password in the server's data directory.";
@@ -50,21 +52,31 @@ pub(crate) struct Backup {
 }
 
 impl Backup {
-    pub(super) async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
+    /// `is_local`: the user accepts the state of one server, however old it is.
+    pub(super) async fn run(self, client: &Client, is_local: bool, printer: &mut Printer) -> Result<(), Failure> {
+        let consistency = if is_local { Consistency::Local } else { Consistency::Linearizable };
+        match self.take(client, consistency, printer).await {
+            Err(Failure::Client(error)) if error.reason() == Reason::Unavailable && !is_local => {
+                let advice = "to save this server's state, which may be old, add --consistency local";
+                Err(Error::new(Reason::Unavailable, format!("{}; {advice}", error.message())).into())
+            }
+            result => result,
+        }
+    }
+
+    async fn take(self, client: &Client, consistency: Consistency, printer: &mut Printer) -> Result<(), Failure> {
+        let call = client.snapshot().options(CallOptions { consistency: Some(consistency), ..CallOptions::default() });
         let series = self.keep.map(|keep| Series::open(&self.file, keep)).transpose()?;
         let file = series.as_ref().map_or(self.file, Series::next_file);
         let name = file.display().to_string();
         if file.as_os_str() == "-" {
-            let (verified, _) = receive(client.snapshot(), &mut io::stdout().lock(), "standard output").await?;
+            let (verified, _) = receive(call, &mut io::stdout().lock(), "standard output").await?;
             // Standard output has the backup, so the summary goes to standard error.
             let document = SnapshotDocument::new(&name, &verified);
             let _ = document.lines().iter().try_for_each(|line| writeln!(io::stderr(), "{line}"));
             report(client).await;
             return Ok(());
         }
-        // The old state of a server that is cut off must not replace the backups of a series.
-        let consistency = series.as_ref().map(|_| Consistency::Linearizable);
-        let call = client.snapshot().options(CallOptions { consistency, ..CallOptions::default() });
         let write = async |partial: &mut PartialFile| Ok(receive(call, &mut partial.file, &name).await?.0);
         let verified = PartialFile::write(&file, self.force, write).await?;
         report(client).await;

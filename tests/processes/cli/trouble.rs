@@ -86,6 +86,11 @@ async fn members_come_from_the_leader_if_any_given_server_reaches_it() {
     assert!(alone.run(&["members"]).stderr.contains("other servers may know more"));
     let backup = alone.run(&["--timeout", "1s", "backup", "--keep", "1", series.path().to_str().unwrap()]);
     assert_ne!(backup.code, 0, "an old state becomes part of a series");
+    let file = series.path().join("backup");
+    let backup = ["--timeout", "1s", "backup", file.to_str().unwrap()];
+    let refused = alone.run(&backup);
+    assert_eq!((refused.code, refused.stderr.contains("--consistency local")), (6, true), "{refused:?}");
+    assert!(alone.run_ok(&[&backup[..], &["--consistency", "local"]].concat()).contains("verified"));
     let cli = Cli::at(&[cut_off, leader].map(|id| ensemble.server(id).address("grpc")).join(","));
     for _ in 0..8 {
         assert_ne!(cli.json(&["members"])["told_by_id"], cut_off);
