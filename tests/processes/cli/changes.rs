@@ -173,8 +173,9 @@ fn commands_for_subtrees_report_unreadable_znodes() {
     let expected =
         "not changed, with all descendants, because you may not read them:\n  /app/secret\n1 znode changed\n";
     assert_eq!((changed.code, changed.stderr.starts_with(expected)), (1, true), "{changed:?}");
-    let exported = cli.run(&["export", "/app"]);
-    assert_eq!((exported.code, exported.stdout.lines().last()), (0, Some(r#"{"end":{"znodes":1}}"#)), "{exported:?}");
+    let exported = cli.run(&["export", "/app", "--partial"]);
+    let end = r#"{"end":{"znodes":1,"partial":true}}"#;
+    assert_eq!((exported.code, exported.stdout.lines().last()), (0, Some(end)), "{exported:?}");
     assert!(exported.stderr.starts_with("left out, with all descendants: 1 znode that "), "{exported:?}");
     let refused = cli.run(&["deleteall", "/app", "-y", "-b", "1"]);
     assert_eq!((refused.code, refused.stderr.contains("1 znode that you may not read")), (1, true), "{refused:?}");

@@ -370,3 +370,23 @@ fn advice_for_a_zip_archive_works() {
         user.script("python3 -m zipfile -e c.zip c.unzipped && quorate apply c.unzipped --to /z && quorate get /z/a");
     assert!(applied.stdout.ends_with("1\n"), "{applied:?}");
 }
+
+#[test]
+fn part_of_a_subtree_never_looks_like_the_whole() {
+    let user = User::new();
+    assert_eq!(user.script("quorate put /app/host db && quorate create /app/key x world:anyone:w").code, 0);
+    for command in ["tree", "tree --output json", "ls -R", "export", "export --format json", "export --format tar"] {
+        let output = user.script(&format!("quorate {command} /app > out"));
+        assert_eq!((output.code, output.stderr.contains("1 znode that you may not read")), (5, true), "{output:?}");
+        assert_eq!(user.script("grep -q host out && ! quorate import out --to /copy").code, 0, "{command}");
+    }
+    assert_eq!(user.script("quorate tree / --depth 1").code, 0);
+    assert_eq!(user.script("! quorate export /app -f file && ! ls file*").code, 0);
+    for format in ["ndjson", "json", "tar"] {
+        let copied = user.script(&format!(
+            "quorate export /app --partial --format {format} -f part && quorate import part --to /{format}"
+        ));
+        assert_eq!(copied.code, 0, "{copied:?}");
+        assert!(user.script("quorate apply part --prune").stderr.contains("is a partial export"), "{format}");
+    }
+}

@@ -226,7 +226,7 @@ fn private_value_does_not_go_back_into_a_znode_that_others_can_read() {
     check(undo("/team"), 1, "/team was protected at that point");
     check(undo("/taken"), 1, "/taken was private at that point");
     check(undo("/opened"), 1, "/opened was private at that point");
-    assert!(!bob.ok("tree --data /").contains("secret"));
+    assert!(!check(bob.run("tree --data /"), 5, "1 znode that you may not read").contains("secret"));
 
     ann.all_ok(&["protect /team", "setAcl /taken auth::cdrwa", "setAcl /opened auth::cdrwa"]);
     ann.all_ok(&["set /shared wrong", &format!("setAcl /shared {both}")]);
@@ -246,7 +246,7 @@ fn user_learns_what_an_undo_leaves_out() {
     let plan = check(it.run(&format!("undo /kind --at {zxid}")), 0, "apart from the kept znodes");
     assert_eq!(plan, "keep   /kind/key: it has a time to live\n");
 
-    it.all_ok(&["put /batches/a", "put /batches/b"]);
+    it.all_ok(&["put /batches/a 1", "put /batches/b 2"]);
     let first = format!("{:#x}", parse_zxid(&it.json("sync")["zxid"]) + 1);
     check(it.ask("deleteall /batches --batch 2", || "y"), 0, &format!("`quorate undo` with --before {first}"));
     check(it.run("undo /batches --dry-run"), 0, "an earlier transaction has deleted znodes here, too");

@@ -183,10 +183,10 @@ async fn delete_in_batches(
             Err(error) if error.reason() == Reason::NoNode && progress.deleted > 0 => return Ok(()),
             tree => tree?,
         };
-        let mut hidden = HiddenZnodes::new();
+        let mut hidden = HiddenZnodes::new(false);
         while let Some(node) = tree.next().await {
             let node = node?;
-            hidden.on_returned(node.stat.num_children);
+            hidden.on_returned(&node.path, node.stat.num_children);
             paths.push(node.path);
         }
         if let Some(hidden) = hidden.describe() {

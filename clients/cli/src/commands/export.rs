@@ -7,14 +7,14 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 use futures_util::StreamExt as _;
-use quorate_client::{Acl, Client, TreeNode};
+use quorate_client::{Acl, Client, Error, TreeNode};
 
 use crate::acl_entries::has_masked_digest;
 use crate::commands::export_acls::OpenAcls;
 use crate::commands::export_document::{End, EndLine, Head, Node};
 use crate::commands::export_tar::TarEncoder;
 use crate::exit::Failure;
-use crate::hidden_znodes::HiddenZnodes;
+use crate::hidden_znodes::{HiddenZnodes, has_chroot};
 use crate::past::Past;
 use crate::printer::Printer;
 use crate::report::print_message;
@@ -54,6 +54,10 @@ pub struct Export {
     /// Include ephemeral znodes, which `import` leaves out
     #[arg(short, long)]
     ephemerals: bool,
+
+    /// Accept that the export lacks the znodes that you may not read. `apply --prune` refuses such a file
+    #[arg(long)]
+    partial: bool,
 
     #[command(flatten)]
     past: Past,
@@ -136,6 +140,7 @@ impl Encoder {
                 line.push(b'\n');
                 Ok(line)
             }
+            Encoder::Json { .. } if end.partial => Ok(b"\n],\"partial\":true}\n".to_vec()),
             Encoder::Json { .. } => Ok(b"\n]}\n".to_vec()),
             Encoder::Tar(tar) => tar.encode_end(end),
         }
@@ -279,12 +284,12 @@ impl Export {
         sink.write(&encoder.encode_head(&head).map_err(failed)?)?;
         let mut znodes = 0;
         let mut masked = 0_u64;
-        let mut hidden = HiddenZnodes::new();
+        let mut hidden = HiddenZnodes::new(!has_chroot && tenant.is_none());
         let mut open_acls = OpenAcls::new(is_in_protected_subtree);
         while let Some(node) = subtree.znodes.next().await {
             let mut node = node?;
             open_acls.omit_default(&mut node);
-            self.count_hidden(&mut hidden, &node, has_chroot);
+            hidden.on_returned(&node.path, node.stat.num_children);
             if !self.includes(&node, has_chroot) {
                 continue;
             }
@@ -292,7 +297,16 @@ impl Export {
             sink.write(&encoder.encode_node(&node, tenant.take().as_deref()).map_err(failed)?)?;
             znodes += 1;
         }
-        sink.write(&encoder.encode_end(End { znodes }).map_err(failed)?)?;
+        let missing = hidden.check().err();
+        match &missing {
+            Some(error) if self.partial => print_message(error.message()),
+            Some(error) => {
+                let message = format!("{}; to export only the rest, add --partial", error.message());
+                return Err(Error::new(error.reason(), message).into());
+            }
+            None => {}
+        }
+        sink.write(&encoder.encode_end(End { znodes, partial: missing.is_some() }).map_err(failed)?)?;
         if masked > 0 {
             let masked = count_of(masked, "znode");
             let advice = "export as a client with the permission ADMIN";
@@ -300,22 +314,7 @@ impl Export {
                 "the ACLs of {masked} have masked digests, which an import cannot restore: {advice}"
             ));
         }
-        if let Some(hidden) = hidden.describe() {
-            let advice = "export as a client with the permission READ";
-            print_message(format_args!("left out, with all descendants: {hidden}; {advice}"));
-        }
         Ok(znodes)
-    }
-
-    /// Passes a returned znode to `hidden`. The servers' own znodes do not count as hidden, because the export leaves
-    /// them out anyway.
-    fn count_hidden(&self, hidden: &mut HiddenZnodes, node: &TreeNode, has_chroot: bool) {
-        match self.omits(&node.path, has_chroot) {
-            false => hidden.on_returned(node.stat.num_children),
-            // This is one of the root's children, but its own children do not count.
-            true if node.path == RESERVED => hidden.on_returned(0),
-            true => {}
-        }
     }
 
     fn includes(&self, node: &TreeNode, has_chroot: bool) -> bool {
@@ -329,11 +328,6 @@ impl Export {
         // Below a chroot, `/zookeeper` is an ordinary znode.
         !has_chroot && is_reserved(path) && !is_reserved(&self.path)
     }
-}
-
-fn has_chroot(client: &Client) -> bool {
-    let (_, root) = client.outside_chroot("/");
-    root != "/"
 }
 
 #[cfg(test)]
@@ -353,7 +347,8 @@ mod tests {
     }
 
     fn export(path: &str, ephemerals: bool) -> Export {
-        Export { path: path.to_owned(), file: None, format: Format::Ndjson, ephemerals, past: Past::default() }
+        let past = Past::default();
+        Export { path: path.to_owned(), file: None, format: Format::Ndjson, ephemerals, partial: false, past }
     }
 
     #[test]
@@ -366,22 +361,6 @@ mod tests {
         assert!(includes("/", false, &node("/zookeepers", 0)));
         assert!(includes("/zookeeper", false, &node("/zookeeper/quota", 0)));
         assert!(node("/a", 0).acl.as_ref().is_some_and(has_masked_digest));
-    }
-
-    #[test]
-    fn only_znodes_of_users_are_reported_as_hidden() {
-        let describe = |top_children| {
-            let mut hidden = HiddenZnodes::new();
-            // Only a super user may read the third child of `/zookeeper`, the registry of tenants.
-            let returned =
-                [("/", top_children), ("/a", 0), ("/zookeeper", 3), ("/zookeeper/config", 0), ("/zookeeper/quota", 0)];
-            for (path, num_children) in returned {
-                let stat = Stat { num_children, ..Stat::default() };
-                export("/", false).count_hidden(&mut hidden, &TreeNode { stat, ..node(path, 0) }, false);
-            }
-            hidden.describe()
-        };
-        assert_eq!((describe(2), describe(3).as_deref()), (None, Some("1 znode that you may not read")));
     }
 
     #[test]

@@ -30,11 +30,15 @@ pub(super) struct Head {
     pub(super) zxid: String,
     /// Id of the ensemble.
     pub(super) cluster_id: String,
+    /// See [`End::partial`]. A JSON export has no end, so it has this key after its znodes.
+    #[serde(default, skip_serializing)]
+    pub(super) partial: bool,
 }
 
 impl Head {
     pub(super) fn new(path: &str, zxid: u64, cluster_id: u64) -> Head {
-        Head { quorate_export: FORMAT, path: path.to_owned(), zxid: hex(zxid), cluster_id: hex(cluster_id) }
+        let path = path.to_owned();
+        Head { quorate_export: FORMAT, path, zxid: hex(zxid), cluster_id: hex(cluster_id), partial: false }
     }
 }
 
@@ -123,6 +127,9 @@ fn read_acl<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Vec<Acl
 pub(super) struct End {
     /// Number of znodes.
     pub(super) znodes: u64,
+    /// Whether the export lacks znodes that its author could not read.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) partial: bool,
 }
 
 /// The end as a line of the file.
@@ -227,8 +234,9 @@ pub(crate) struct Contents {
     pub(super) nodes: Vec<ImportedZnode>,
 }
 
-/// Checks that the export is complete.
-pub(super) fn check_end(end: Option<End>, znodes: usize) -> Result<(), String> {
+/// Checks that the file is complete, and records in the head what the end says.
+pub(super) fn check_end(head: &mut Head, end: Option<End>, znodes: usize) -> Result<(), String> {
+    head.partial |= end.as_ref().is_some_and(|end| end.partial);
     match end {
         Some(end) if end.znodes == znodes as u64 => Ok(()),
         Some(end) => {

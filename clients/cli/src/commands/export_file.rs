@@ -104,10 +104,10 @@ fn read_text(input: &mut JsonInput<'_>, limit: DataLimit<'_>) -> Result<Contents
         };
         if is_repeated { Err(with_line(format!("`{name}` occurs twice")).into()) } else { Ok(()) }
     })?;
-    let head: Head = serde_json::from_value(Value::Object(head)).map_err(|error| foreign(error.to_string()))?;
+    let mut head: Head = serde_json::from_value(Value::Object(head)).map_err(|error| foreign(error.to_string()))?;
     let nodes = match nodes {
         Some(nodes) => nodes,
-        None => read_lines(input, limit)?,
+        None => read_lines(input, &mut head, limit)?,
     };
     match input.line()? {
         Some(line) => Err(format!("line {}: there is data after the end", line.line()).into()),
@@ -132,7 +132,7 @@ fn read_list(
 }
 
 /// Reads the znodes and the end of an NDJSON export.
-fn read_lines(input: &mut JsonInput<'_>, limit: DataLimit<'_>) -> Result<Vec<ImportedZnode>, ReadError> {
+fn read_lines(input: &mut JsonInput<'_>, head: &mut Head, limit: DataLimit<'_>) -> Result<Vec<ImportedZnode>, ReadError> {
     let mut nodes = Vec::new();
     let mut end = None;
     while end.is_none()
@@ -147,7 +147,7 @@ fn read_lines(input: &mut JsonInput<'_>, limit: DataLimit<'_>) -> Result<Vec<Imp
             Err(error) => end = Some(line.parse::<EndLine>().map_err(|_| error)?.end),
         }
     }
-    check_end(end, nodes.len())?;
+    check_end(head, end, nodes.len())?;
     Ok(nodes)
 }
 
@@ -192,7 +192,7 @@ mod tests {
             json(&Head::new("/a", 16, 1)),
             json(&Node::new(&node("/a"), None)),
             json(&Node::new(&TreeNode { data: None, acl: None, ..node("/a/b") }, None)),
-            json(&EndLine { end: End { znodes: 2 } }),
+            json(&EndLine { end: End { znodes: 2, partial: false } }),
         ]
     }
 

@@ -7,7 +7,7 @@ use serde_json::value::RawValue;
 
 use crate::text::shorten;
 
-pub(super) const HEAD: &[&str] = &["quorate_export", "path", "zxid", "cluster_id", "znodes"];
+pub(super) const HEAD: &[&str] = &["quorate_export", "path", "zxid", "cluster_id", "znodes", "partial"];
 pub(super) const ZNODE: &[&str] = &["path", "data", "encoding", "mode", "ttl_ms", "acl", "stat"];
 /// The keys of a znode in an archive.
 pub(super) const ATTRIBUTES: &[&str] = &["mode", "ttl_ms", "acl", "stat"];

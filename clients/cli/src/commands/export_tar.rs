@@ -291,8 +291,8 @@ impl ArchiveReader {
     }
 
     fn finish(self) -> Result<Contents, String> {
-        let head = self.head.ok_or_else(|| "it is empty".to_owned())?;
-        check_end(self.end, self.nodes.len())?;
+        let mut head = self.head.ok_or_else(|| "it is empty".to_owned())?;
+        check_end(&mut head, self.end, self.nodes.len())?;
         Ok(Contents { head, nodes: self.nodes })
     }
 }

@@ -85,7 +85,7 @@ impl Import {
     }
 
     pub(crate) async fn run(self, client: &Client, printer: &mut Printer) -> Result<(), Failure> {
-        let Source { top, mut nodes, ephemeral, tenant_change } =
+        let Source { top, mut nodes, ephemeral, tenant_change, is_partial: _ } =
             Source::read(client, &self.file, self.to.as_deref(), source::read_export).await?;
         if let Some(change) = tenant_change {
             change.warn();

@@ -9,6 +9,7 @@ use serde::Serialize;
 use crate::commands::read::wait_for_change;
 use crate::document::{ChildrenDocument, ZnodeStatDocument};
 use crate::exit::Failure;
+use crate::hidden_znodes::HiddenZnodes;
 use crate::printer::Printer;
 use crate::text;
 
@@ -60,10 +61,12 @@ impl List {
     }
 
     async fn list_tree(&self, client: &Client, printer: &mut Printer) -> Result<u64, Failure> {
+        let mut hidden = HiddenZnodes::below(client, &self.path).await?;
         let mut tree = client.stream_tree(&self.path).await?;
         let zxid = tree.zxid();
         while let Some(node) = tree.next().await {
             let node = node?;
+            hidden.on_returned(&node.path, node.stat.num_children);
             match (printer.is_json(), self.stat) {
                 (true, true) => {
                     let stat = StatDocument::from(&node.stat);
@@ -77,6 +80,7 @@ impl List {
                 (false, false) => printer.line(&node.path)?,
             }
         }
+        hidden.check()?;
         Ok(zxid)
     }
 

@@ -7,6 +7,7 @@ use quorate_json::StatDocument;
 
 use crate::document::{ZnodeStatDocument, znode_document};
 use crate::exit::Failure;
+use crate::hidden_znodes::HiddenZnodes;
 use crate::past::Past;
 use crate::printer::Printer;
 use crate::report::print_message;
@@ -52,6 +53,7 @@ impl Tree {
             }
             request
         };
+        let mut hidden = HiddenZnodes::below(client, &self.path).await?;
         let mut tree = match self.past.checked_point()? {
             Some(point) => crate::disk_history::tree(client, |client| request(client).at(point)).await?,
             None => request(client).await?,
@@ -61,24 +63,23 @@ impl Tree {
         let mut omits_znodes = false;
         while let Some(node) = tree.next().await {
             let node = node?;
+            let level = text::depth_of(&node.path).saturating_sub(top);
+            let is_deepest = self.depth.is_some_and(|deepest| level == deepest as usize);
+            hidden.on_returned(&node.path, if is_deepest { 0 } else { node.stat.num_children });
             if printer.is_json() {
                 self.print_json(&node, printer)?;
                 continue;
             }
-            let level = text::depth_of(&node.path).saturating_sub(top);
-            omits_znodes |= self.depth.is_some_and(|deepest| level == deepest as usize) && node.stat.num_children > 0;
+            omits_znodes |= is_deepest && node.stat.num_children > 0;
             let name = if level == 0 { &*node.path } else { text::name_of(&node.path) };
             rows.push(Row { level, label: self.label(name, &node) });
         }
-        if printer.is_json() {
-            return Ok(());
-        }
         draw(&rows).try_for_each(|line| printer.line(&line))?;
         printer.flush()?;
-        if printer.is_terminal() {
+        if printer.is_terminal() && !printer.is_json() {
             print_message(format_args!("\n{}", describe_count(rows.len() as u64, omits_znodes)));
         }
-        Ok(())
+        Ok(hidden.check()?)
     }
 
     fn print_json(&self, node: &TreeNode, printer: &mut Printer) -> Result<(), Failure> {

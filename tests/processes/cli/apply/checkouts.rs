@@ -258,9 +258,9 @@ fn export_prunes_everything_only_if_its_top_was_empty() {
     let it = Project::new();
     it.cli.run_lines(&["create /app", "create /partial", "create /partial/hidden x world:anyone:a"]);
     for format in ["ndjson", "json", "tar"] {
-        let export = |top| it.cli.run(&["export", top, "--format", format]).stdout;
+        let export = |top| it.cli.run(&["export", top, "--partial", "--format", format]).stdout;
         it.write("empty", export("/app")).write("partial", export("/partial")).run("create /app/mistake", 0, "");
-        it.run("apply partial --to /app --prune", 1, "would delete everything");
+        it.run("apply partial --to /app --prune", 1, "is a partial export");
         assert_eq!(it.run("apply empty --prune", 0, ""), "delete /app/mistake\n");
     }
 }

@@ -115,7 +115,7 @@ async fn log_hides_what_the_memory_would_hide() {
         "delete /deleted",
     ]);
     write_megabytes(ann, 3).await;
-    let lines = [format!("export / --at {then}"), "history -R / --since 1h".to_owned()];
+    let lines = [format!("export / --partial --at {then}"), "history -R / --since 1h".to_owned()];
     assert_eq!(ann.ok(&lines[0]).matches("secret").count(), 3);
     assert!(bob.ok(&lines[0]).contains("public"));
     for top in ["/", "/team", "/team/key", "/open/key", "/deleted"] {

@@ -49,7 +49,7 @@ impl Wanted {
             let _ = sender.send((exclusions, has_files));
             Ok(contents)
         };
-        let Source { top: source_root, mut nodes, ephemeral, tenant_change } =
+        let Source { top: source_root, mut nodes, ephemeral, tenant_change, is_partial } =
             Source::read(client, file, options.to.as_deref(), reader).await.map_err(without_value)?;
         let (mut exclusions, has_files) = receiver.recv().expect("the reader has succeeded");
         if has_files && options.to.is_none() {
@@ -57,6 +57,9 @@ impl Wanted {
         }
         if options.gitignore && !is_directory {
             return Err(Failure::Usage(format!("--gitignore needs a directory: use --exclude for {name}")));
+        }
+        if options.prune && is_partial {
+            return Err(Failure::Other(format!("{name} is a partial export, so --prune would delete what it lacks")));
         }
         source::check_unique(file, &nodes)?;
         let root = options.to.clone().unwrap_or(source_root);

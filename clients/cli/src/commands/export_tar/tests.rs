@@ -39,7 +39,7 @@ fn archive(nodes: &[TreeNode], add: impl FnOnce(&mut Builder<Vec<u8>>)) -> Bytes
         bytes.extend(encoder.encode_node(node, None).expect("memory is writable"));
     }
     add(&mut encoder.0);
-    bytes.extend(encoder.encode_end(End { znodes: nodes.len() as u64 }).expect("memory is writable"));
+    bytes.extend(encoder.encode_end(End { znodes: nodes.len() as u64, partial: false }).expect("memory is writable"));
     bytes.into()
 }
 
@@ -151,7 +151,7 @@ fn only_parents_of_the_export_need_no_attribute() {
             encoder.append_entry(directory, EntryType::Directory, 0, None, b"").expect("memory is writable");
         }
         bytes.extend(encoder.encode_node(&node("/a/b", None, 0), None).expect("memory is writable"));
-        bytes.extend(encoder.encode_end(End { znodes: 1 }).expect("memory is writable"));
+        bytes.extend(encoder.encode_end(End { znodes: 1, partial: false }).expect("memory is writable"));
         read(&bytes.into())
     };
     let contents = read_with(&["znodes/", "znodes/a/"]).expect("the parents are skipped");

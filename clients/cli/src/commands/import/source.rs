@@ -22,6 +22,8 @@ pub(crate) struct Source {
     pub(crate) nodes: Vec<ImportedZnode>,
     /// Number of ephemeral znodes, which are left out.
     pub(crate) ephemeral: u64,
+    /// Whether the source lacks znodes that its author could not read.
+    pub(crate) is_partial: bool,
     pub(crate) tenant_change: Option<TenantChange>,
 }
 
@@ -51,7 +53,8 @@ impl Source {
             Some(tenant) => TenantChange::find(client, tenant, to.unwrap_or(&head.path)).await?,
             None => None,
         };
-        Ok(Source { top: head.path, ephemeral: (all - nodes.len()) as u64, nodes, tenant_change })
+        let ephemeral = (all - nodes.len()) as u64;
+        Ok(Source { top: head.path, ephemeral, nodes, is_partial: head.partial, tenant_change })
     }
 }
 

@@ -273,13 +273,13 @@ fn describe_hidden(subtree: &[TreeNode], present: &Present) -> Option<String> {
     if subtree.is_empty() {
         return None;
     }
-    let mut hidden = HiddenZnodes::new();
+    let mut hidden = HiddenZnodes::new(false);
     for znode in subtree {
         if !present.is_reserved(&znode.path) {
-            hidden.on_returned(znode.stat.num_children);
+            hidden.on_returned(&znode.path, znode.stat.num_children);
         } else if !parent_of(&znode.path).is_some_and(|parent| present.is_reserved(parent)) {
             // An undo leaves out all that is below it anyway.
-            hidden.on_returned(0);
+            hidden.on_returned(&znode.path, 0);
         }
     }
     hidden.describe()
