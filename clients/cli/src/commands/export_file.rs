@@ -65,7 +65,10 @@ pub(super) fn read(input: impl Read, limit: DataLimit<'_>) -> Result<Contents, S
 }
 
 fn read_text(input: &mut JsonInput<'_>, limit: DataLimit<'_>) -> Result<Contents, ReadError> {
-    let foreign = |cause: String| format!("it is not a valid file of `quorate export`: {cause}");
+    let foreign = |cause: String| {
+        let advice = "to move data from etcd or Consul, see docs/using/etcd-and-consul.md";
+        format!("it is not a valid file of `quorate export`: {cause}; {advice}")
+    };
     if !input.skip(b'{')? {
         let line = input.line()?.ok_or_else(|| "it is empty".to_owned())?;
         let cause = export_keys::check(&line.text, &[]).err().map(|error| line.describe(&error));
@@ -132,7 +135,11 @@ fn read_list(
 }
 
 /// Reads the znodes and the end of an NDJSON export.
-fn read_lines(input: &mut JsonInput<'_>, head: &mut Head, limit: DataLimit<'_>) -> Result<Vec<ImportedZnode>, ReadError> {
+fn read_lines(
+    input: &mut JsonInput<'_>,
+    head: &mut Head,
+    limit: DataLimit<'_>,
+) -> Result<Vec<ImportedZnode>, ReadError> {
     let mut nodes = Vec::new();
     let mut end = None;
     while end.is_none()

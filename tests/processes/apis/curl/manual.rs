@@ -1,4 +1,4 @@
-//! Runs the scripts of `docs/using/curl.md`, and the one of `sidecar.md` that writes a file, as they are printed.
+//! Runs the scripts of `docs/using/curl.md`, and those for the command line, as they are printed.
 
 use futures_util::future::join_all;
 use quorate_tests::harness::{
@@ -9,12 +9,24 @@ use serde_json::{Value, json};
 use super::{Shell, children, expect, queue_becomes, sessions_become};
 
 const PAGE: &str = include_str!("../../../../docs/using/curl.md");
+const SIDECAR: &str = include_str!("../../../../docs/using/sidecar.md");
 
 /// Returns all scripts below a heading.
 fn scripts<const N: usize>(heading: &str) -> [&'static str; N] {
-    let section = PAGE.split("\n## ").find(|section| section.starts_with(heading)).unwrap();
+    scripts_of(PAGE, heading)
+}
+
+fn scripts_of<const N: usize>(page: &'static str, heading: &str) -> [&'static str; N] {
+    let section = page.split("\n## ").find(|section| section.starts_with(heading)).unwrap();
     let scripts = section.split("```sh\n").skip(1).map(|rest| rest.split_once("```").unwrap().0);
     scripts.collect::<Vec<_>>().try_into().unwrap()
+}
+
+fn shell_with_quorate(server: &Server) -> Shell {
+    let shell = Shell::new(server.address("http"));
+    let quorate = format!(r#"exec '{}' --server {} "$@""#, server_binary().display(), server.address("grpc"));
+    shell.define("quorate", &quorate);
+    shell
 }
 
 #[tokio::test]
@@ -166,38 +178,30 @@ async fn configuration_keeps_its_bytes_mode_and_owner_across_an_outage() {
     load(&server, b"after the outage").await;
 }
 
-/// The script is on the page about the command line as a sidecar.
 #[tokio::test]
 async fn upstream_keeps_its_mode_and_owner_and_has_only_addresses() {
-    let page = include_str!("../../../../docs/using/sidecar.md");
-    let script = page.split_once("```sh\n").unwrap().1.split_once("```").unwrap().0;
+    let [script] = scripts_of(SIDECAR, "Run a command after each change");
     let server = Server::start();
     let rest = server.rest();
-    let shell = Shell::new(server.address("http"));
-    shell.define(
-        "quorate",
-        &format!(r#"exec '{}' --server {} "$@""#, server_binary().display(), server.address("grpc")),
-    );
+    let shell = shell_with_quorate(&server);
     shell.define("nginx", "cat upstream.conf > loaded");
     let is_still_secret = make_secret(&shell, "upstream.conf").await;
     let _follower = shell.start(script, &[]);
-    for (name, data) in [("a", &b"a:1"[..]), ("b", b""), ("c", b"\0\xff"), ("d", b"d:4\n")] {
+    wait::until("a valid file", async || shell.read("loaded") == "server 127.0.0.1:1 down;\n").await;
+    let others: [&[u8]; 7] = [b"", b"\0\xff", br#"{"port":1}"#, b"x:1; include y", b"x:1\ny:2", b"x:65536", b"x:0"];
+    for (name, data) in ('a'..).zip([&b"a:1"[..]].into_iter().chain(others).chain([&b"[::1]:4\n"[..]])) {
         rest.put(&format!("/v1/znodes/services/web/{name}?parents=true"), data).await.unwrap();
     }
-    wait::until("both addresses", async || shell.read("loaded") == "server a:1;\nserver d:4;\n").await;
+    wait::until("both addresses", async || shell.read("loaded") == "server a:1;\nserver [::1]:4;\n").await;
     shell.run(&is_still_secret).await;
 }
 
-/// The script is on the same page.
 #[tokio::test]
 async fn environment_has_the_exact_values_of_a_subtree() {
-    let (_, section) = include_str!("../../../../docs/using/sidecar.md").split_once("## Pass a subtree").unwrap();
-    let script = section.split_once("```sh\n").unwrap().1.split_once("```").unwrap().0;
+    let [script] = scripts_of(SIDECAR, "Pass a subtree");
     let server = Server::start();
     let rest = server.rest();
-    let shell = Shell::new(server.address("http"));
-    let quorate = format!(r#"exec '{}' --server {} "$@""#, server_binary().display(), server.address("grpc"));
-    shell.define("quorate", &quorate);
+    let shell = shell_with_quorate(&server);
     shell.define("web", r#"printf '%s' "${APP_DB_HOST_1-unset}" > seen"#);
     let attempt = format!("({script}) || echo refused > seen");
     shell.run(&attempt).await;
@@ -206,6 +210,64 @@ async fn environment_has_the_exact_values_of_a_subtree() {
         rest.put("/v1/znodes/config/web/db/host-1?parents=true", value.as_bytes()).await.unwrap();
         shell.run(&attempt).await;
         assert_eq!(shell.read("seen"), if value.contains('\0') { "refused\n" } else { value });
+    }
+    shell.run("quorate put /config/web/db/host-1 a").await;
+    for (path, acl) in [("/config/web/db-host-1", "world:anyone:cdrwa"), ("/config/web/secret", "world:anyone:w")] {
+        shell.run(&format!("rm seen; quorate create {path} b {acl}; {attempt}; quorate delete {path}")).await;
+        assert_eq!(shell.read("seen"), "refused\n", "{path}");
+    }
+}
+
+#[tokio::test]
+async fn job_runs_once_in_each_period() {
+    let [script] = scripts_of(include_str!("../../../../docs/using/locks.md"), "Run a job once");
+    let mut server = Server::start();
+    let shell = shell_with_quorate(&server);
+    shell.define("report", "date >> runs");
+    for period in ["one", "two"] {
+        shell.define("date", &format!("echo {period}"));
+        join_all([(); 3].map(|()| shell.run(script))).await;
+    }
+    assert_eq!(shell.read("runs"), "one\ntwo\n");
+    server.kill();
+    assert!(!shell.start(script, &[]).succeeds().await);
+}
+
+#[tokio::test]
+async fn keys_of_consul_and_etcd_become_znodes() {
+    let page = include_str!("../../../../docs/using/etcd-and-consul.md");
+    let [consul, etcd, import] = scripts_of(page, "Move your data");
+    let server = Server::start();
+    let shell = shell_with_quorate(&server);
+    // Each pair is `KEY=VALUE`, with the value in base64.
+    let answer_with = |pairs: &[&str]| {
+        let pairs = Vec::from_iter(pairs.iter().map(|pair| pair.split_once('=').unwrap()));
+        let entries = Value::from_iter(pairs.iter().map(|(key, value)| json!({"key": key, "value": value})));
+        shell.define("consul", &format!("echo '{entries}'"));
+        let as_etcd = r#"{header: {}, kvs: (map(.key |= @base64 | del(.value | select(. == ""))) + $leased)}"#;
+        let leased = json!([{"key": "eA==", "lease": 7}]);
+        shell.define("etcdctl", &format!("consul | jq --argjson leased '{leased}' '{as_etcd}'"));
+    };
+    let moved = "quorate tree /moved --data --output json | jq -c '[.path, .data]'; quorate deleteall /moved --yes";
+    for (save, file) in [(consul, "consul.json"), (etcd, "etcd.json")] {
+        answer_with(&["app/=", "app/db=MQ==", "app/db/host=/w==", "/a/b=Mg=="]);
+        shell.run(&format!("{save}{import}")).await;
+        let expected = [
+            r#"["/moved",null]"#,
+            r#"["/moved/a",null]"#,
+            r#"["/moved/a/b","2"]"#,
+            r#"["/moved/app",""]"#,
+            r#"["/moved/app/db","1"]"#,
+            r#"["/moved/app/db/host","/w=="]"#,
+        ];
+        assert_eq!(Vec::from_iter(shell.run(moved).await.lines()), expected);
+        shell.run(&format!("quorate import {file} 2>&1 | grep etcd-and-consul.md")).await;
+
+        answer_with(&["app=MQ==", "app/=Mg=="]);
+        assert!(!shell.start(&format!("{save}{import}"), &[]).succeeds().await);
+        answer_with(&[]);
+        shell.run(&format!("{save}{import}")).await;
+        assert_eq!(shell.run(moved).await.trim_end(), expected[0]);
     }
 }
 
