@@ -8,7 +8,7 @@ mod status_table;
 use std::ffi::OsString;
 use std::fs::{self, DirBuilder};
 use std::io::{self, IsTerminal, Write};
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
@@ -231,9 +231,18 @@ fn reserve_ports<const COUNT: usize>(
             anyhow!("cannot listen on {address}: {error}; for other ports, see --base-port and --zookeeper-port")
         })?;
         *port = listener.local_addr()?.port();
+        keep_from_others(&listener)?;
         listeners.push(listener);
     }
     Ok(ports)
+}
+
+/// Leaves a connection in `TIME_WAIT` on the port. For a minute, the kernel then gives the port to no program that asks
+/// for any free one, while the server can still listen on it.
+fn keep_from_others(listener: &TcpListener) -> std::io::Result<()> {
+    let _client = TcpStream::connect(listener.local_addr()?)?;
+    // The end that closes first gets that state.
+    listener.accept().map(drop)
 }
 
 /// The ports of the server with this index; those of the first server begin at `base`.
@@ -372,6 +381,15 @@ mod tests {
             let all = all.iter().flat_map(|ports| [ports.http, ports.grpc, ports.peer, ports.zookeeper]);
             assert_eq!(all.collect::<HashSet<u16>>().len(), 4 * usize::from(SERVERS_MAX));
         }
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn free_ports_wait_for_their_servers() {
+        let listen = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).unwrap().local_addr().unwrap().port();
+        let ports = Vec::from_iter(Ports::assign(0, 0, SERVERS_MAX).unwrap().iter().map(|ports| ports.grpc));
+        assert!((0..20_000).all(|_| !ports.contains(&listen(0))));
+        assert_eq!(listen(ports[0]), ports[0]);
     }
 
     #[test]
