@@ -288,7 +288,10 @@ async fn only_those_with_a_permit_hold_a_lock_with_a_limit() {
         2,
         "{listed}"
     );
-    assert!(!listed.contains("held") && !listed.contains("released"), "{listed}");
+    // The waiter that gave up may have left the semaphore's inner lock by a request, just before it closed its session.
+    let mut others = listed.lines().filter(|line| !line.contains("the lock /slots/locks was released"));
+    assert!(others.all(|line| !line.contains("held") && !line.contains("released")), "{listed}");
+    assert!(!listed.contains(&format!("{:#x}", held.id)), "{listed}");
 
     client.delete(held.ephemerals.iter().find(|path| path.contains("/leases/")).unwrap()).await.unwrap();
     holder.messages();

@@ -90,7 +90,7 @@ fn service_holds_its_lock_across_the_replacement_of_its_token() {
     let Some(mut year) = Year::begin() else { return };
     let lock = "quorate --token-file billing.token lock /lock --exec -- sh -c 'touch held; cat release'";
     year.run(&format!("mkfifo release; {lock} > lock.log 2>&1 & holder=$!"));
-    year.site.terminal.wait_for("[ -e held ] || ! cat lock.log");
+    year.site.terminal.wait_for("[ -e held ] || { cat lock.log; false; }");
     let holder = year.run("quorate --token-file billing.token ls /lock");
     year.go_to_day(335);
     year.site.wait_until_healthy();

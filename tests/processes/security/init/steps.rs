@@ -254,7 +254,7 @@ fn lock_outlasts_turning_on_tls_for_clients() {
     site.terminal.run(
         "mkfifo release; quorate lock /lock --exec -- sh -c 'touch held; cat release' > lock.log 2>&1 & holder=$!",
     );
-    site.terminal.wait_for("[ -e held ] || ! cat lock.log");
+    site.terminal.wait_for("[ -e held ] || { cat lock.log; false; }");
     let holder = site.terminal.run("quorate ls /lock");
     for host in FOUNDERS {
         site.run_on(&[host], "sed -i 's/^#tls_/tls_/' /etc/quorate/quorate.toml && systemctl stop quorate");
