@@ -12,19 +12,19 @@ type checkedContext struct {
 	check func()
 }
 
-func (c checkedContext) Done() <-chan struct{} {
+func (c *checkedContext) Done() <-chan struct{} {
 	c.check()
 	return c.Context.Done()
 }
 
-func (c checkedContext) Err() error {
+func (c *checkedContext) Err() error {
 	c.check()
 	return c.Context.Err()
 }
 
 // alsoEndingWith returns ctx, which asks the other context whenever it is asked itself, and then ends with its cause.
 func alsoEndingWith(ctx context.Context, cancel context.CancelCauseFunc, other context.Context) context.Context {
-	return checkedContext{ctx, func() {
+	return &checkedContext{ctx, func() {
 		if cause := context.Cause(other); cause != nil {
 			cancel(cause)
 		}

@@ -60,6 +60,9 @@ func TestEachWayToAskNoticesAPause(t *testing.T) {
 				contexts := map[string]context.Context{
 					"session": session.Context(), "lock": lock.Context(), "leadership": leading,
 				}
+				if contexts["session"] != session.Context() || contexts["lock"] != lock.Context() {
+					t.Error("a context has changed")
+				}
 				if isLost(contexts[subject]) {
 					t.Errorf("%s of the %s: lost before the pause", name, subject)
 				}

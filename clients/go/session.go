@@ -71,7 +71,7 @@ func (s *Session) Timeout() time.Duration { return s.timeout }
 // turns out to be alive, call Context again.
 func (s *Session) Context() context.Context {
 	s.life.check()
-	return checkedContext{s.life.context(), func() { s.life.check() }}
+	return s.life.context()
 }
 
 // States returns the present state, then each new one, until the session or the context has ended. A slow reader gets
@@ -126,7 +126,7 @@ func (s *Session) Close() error {
 
 // whileAlive returns a context that also ends when the session is lost.
 func (s *Session) whileAlive(ctx context.Context) (context.Context, context.CancelFunc) {
-	return joinContexts(ctx, s.life.context())
+	return joinContexts(ctx, s.life.context().Context)
 }
 
 // joinContexts returns a copy of ctx that also ends when the other context ends, with the same cause.

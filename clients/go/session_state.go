@@ -40,7 +40,7 @@ type liveness struct {
 	changed chan struct{}
 	silence silence
 	// alive ends when the session is lost, with the reason as its cause.
-	alive context.Context
+	alive *checkedContext
 	lose  context.CancelCauseFunc
 	// end is the reason of the end; nil while the session may continue.
 	end *Error
@@ -50,8 +50,13 @@ type liveness struct {
 func newLiveness(sentAt time.Time, timeout time.Duration, log *slog.Logger) *liveness {
 	l := &liveness{timeout: timeout, log: log, state: StateConnected, changed: make(chan struct{})}
 	l.silence = silence{confirmedAt: sentAt, checkedAt: now()}
-	l.alive, l.lose = context.WithCancelCause(context.Background())
+	l.renewContext()
 	return l
+}
+
+func (l *liveness) renewContext() {
+	alive, lose := context.WithCancelCause(context.Background())
+	l.alive, l.lose = &checkedContext{alive, func() { l.check() }}, lose
 }
 
 func (l *liveness) set(state SessionState) {
@@ -74,7 +79,7 @@ func (l *liveness) confirm(sentAt time.Time) {
 	l.silence.confirm(sentAt)
 	switch l.state {
 	case StateLost:
-		l.alive, l.lose = context.WithCancelCause(context.Background())
+		l.renewContext()
 		l.set(StateReconnected)
 	case StateSuspended:
 		l.set(StateReconnected)
@@ -181,7 +186,7 @@ func (l *liveness) ended() *Error {
 }
 
 // context returns a context that ends when the session is lost.
-func (l *liveness) context() context.Context {
+func (l *liveness) context() *checkedContext {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.alive

@@ -11,8 +11,8 @@ pub(crate) fn parse(text: &str) -> Result<Duration, String> {
 /// Does the same as [`parse`], but refuses a number alone, which zkCli takes as milliseconds.
 pub(crate) fn parse_with_unit(text: &str) -> Result<Duration, String> {
     match text.parse::<u64>() {
-        Ok(number) => Err(format!("the unit is missing: write {number}s for seconds, or {number}ms")),
-        Err(_) => parse(text),
+        Ok(number @ 1..) => Err(format!("the unit is missing: write {number}s for seconds, or {number}ms")),
+        Ok(0) | Err(_) => parse(text),
     }
 }
 

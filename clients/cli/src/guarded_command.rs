@@ -152,7 +152,8 @@ impl GuardedCommand {
         let granted = session.timeout();
         if grace > granted / 2 {
             close_session(session).await;
-            let advice = "raise --session-timeout, lower --grace, or add --allow-overlap";
+            let advice = "lower --grace, add --allow-overlap, or raise --session-timeout, which the servers limit to \
+                          their `session_timeout_ms_max`";
             let problem = format!("--grace {grace:?} is more than half of the session timeout, {granted:?}");
             return Err(Failure::Usage(format!("{problem}: {advice}")));
         }

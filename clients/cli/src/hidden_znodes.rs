@@ -5,10 +5,14 @@ use quorate_client::{Client, Error, Reason};
 use crate::exposure::{lineage_of, parent_of};
 use crate::text::count_of;
 
+const TENANTS: &str = "/tenants";
+
 pub(crate) struct HiddenZnodes {
     /// Number of znodes that the stream should return, but has not returned: at first the top of the tree, later also
     /// the children of each returned znode. Descendants of hidden znodes do not count.
     expected: u64,
+    /// The same for the children of `/tenants`, if those are reserved.
+    other_tenants: u32,
     has_top: bool,
     /// Whether `/zookeeper` has the servers' own znodes, and `/tenants` those of others. Nobody misses these.
     has_reserved: bool,
@@ -16,7 +20,7 @@ pub(crate) struct HiddenZnodes {
 
 impl HiddenZnodes {
     pub(crate) fn new(has_reserved: bool) -> HiddenZnodes {
-        HiddenZnodes { expected: 1, has_top: false, has_reserved }
+        HiddenZnodes { expected: 1, other_tenants: 0, has_top: false, has_reserved }
     }
 
     /// Prepares for the tree at `top`, as this client sees it.
@@ -32,11 +36,21 @@ impl HiddenZnodes {
         let children = if expects_children(path) { num_children } else { 0 };
         self.expected = (self.expected + u64::from(children)).saturating_sub(was_expected.into());
         self.has_top = true;
+        if self.has_reserved && path == TENANTS {
+            self.other_tenants = num_children;
+        } else if parent_of(path) == Some(TENANTS) {
+            self.other_tenants = self.other_tenants.saturating_sub(1);
+        }
     }
 
     /// Describes the hidden znodes after the end of the stream; `None` if there are none.
     pub(crate) fn describe(&self) -> Option<String> {
         (self.expected > 0).then(|| format!("{} that you may not read", count_of(self.expected, "znode")))
+    }
+
+    /// Number of tenants whose znodes the stream has not returned.
+    pub(crate) fn other_tenants(&self) -> u32 {
+        self.other_tenants
     }
 
     /// Fails if the stream has returned only a part of the tree.
@@ -47,7 +61,7 @@ impl HiddenZnodes {
 }
 
 fn is_reserved(path: &str) -> bool {
-    path == "/tenants" || lineage_of(path).any(|ancestor| ancestor == "/zookeeper")
+    path == TENANTS || lineage_of(path).any(|ancestor| ancestor == "/zookeeper")
 }
 
 pub(crate) fn has_chroot(client: &Client) -> bool {
@@ -81,5 +95,10 @@ mod tests {
         assert_eq!(describe(true, &returned).as_deref(), Some("1 znode that you may not read"));
         assert_eq!(describe(false, &returned).as_deref(), Some("5 znodes that you may not read"));
         assert_eq!(describe(true, &[("/zookeeper/quota", 1)]), None);
+
+        let mut hidden = HiddenZnodes::new(true);
+        hidden.on_returned("/tenants", 3);
+        hidden.on_returned("/tenants/own", 0);
+        assert_eq!(hidden.other_tenants(), 2);
     }
 }

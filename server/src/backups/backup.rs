@@ -57,7 +57,7 @@ impl Backup {
         let consistency = if is_local { Consistency::Local } else { Consistency::Linearizable };
         match self.take(client, consistency, printer).await {
             Err(Failure::Client(error)) if error.reason() == Reason::Unavailable && !is_local => {
-                let advice = "to save this server's state, which may be old, add --consistency local";
+                let advice = "without a quorum, --consistency local saves this server's state, which may be old";
                 Err(Error::new(Reason::Unavailable, format!("{}; {advice}", error.message())).into())
             }
             result => result,

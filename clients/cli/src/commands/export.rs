@@ -307,6 +307,10 @@ impl Export {
             None => {}
         }
         sink.write(&encoder.encode_end(End { znodes, partial: missing.is_some() }).map_err(failed)?)?;
+        if hidden.other_tenants() > 0 {
+            let tenants = count_of(hidden.other_tenants().into(), "tenant");
+            print_message(format_args!("left out: {tenants} below /tenants; to include them, export as a super user"));
+        }
         if masked > 0 {
             let masked = count_of(masked, "znode");
             let advice = "export as a client with the permission ADMIN";

@@ -29,7 +29,7 @@ export async function exportZnodes(tops) {
       const tenant = (path === top && account.caller?.tenant) || undefined;
       return { path, data, encoding, mode, ttl_ms, acl, stat: { ...stat, tenant } };
     }),
-    { end: { znodes: znodes.length } },
+    { end: { znodes: znodes.length, partial: hidden > 0 || undefined } },
   ];
   download(
     `${top === "/" ? "znodes" : nameOf(top)}.ndjson`,

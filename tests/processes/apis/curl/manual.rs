@@ -189,10 +189,10 @@ async fn upstream_keeps_its_mode_and_owner_and_has_only_addresses() {
     let _follower = shell.start(script, &[]);
     wait::until("a valid file", async || shell.read("loaded") == "server 127.0.0.1:1 down;\n").await;
     let others: [&[u8]; 7] = [b"", b"\0\xff", br#"{"port":1}"#, b"x:1; include y", b"x:1\ny:2", b"x:65536", b"x:0"];
-    for (name, data) in ('a'..).zip([&b"a:1"[..]].into_iter().chain(others).chain([&b"[::1]:4\n"[..]])) {
+    for (name, data) in ('a'..).zip([&b"a_1:1"[..]].into_iter().chain(others).chain([&b"[::1]:4\n"[..]])) {
         rest.put(&format!("/v1/znodes/services/web/{name}?parents=true"), data).await.unwrap();
     }
-    wait::until("both addresses", async || shell.read("loaded") == "server a:1;\nserver [::1]:4;\n").await;
+    wait::until("both addresses", async || shell.read("loaded") == "server a_1:1;\nserver [::1]:4;\n").await;
     shell.run(&is_still_secret).await;
 }
 

@@ -115,7 +115,7 @@ fn settings_of_git_exclude_what_git_ignores() {
         assert_eq!(Vec::from_iter(str::from_utf8(&listed).unwrap().lines()), ignored, "{setting}");
 
         let all = it.run("apply config --to /app -n --no-gitignore", 0, "");
-        let rest = it.run("apply config --to /app -n", 0, "");
+        let rest = it.run("apply config --to /app -n", 0, &format!("applies them:\n  {}\n", ignored.join("\n  ")));
         let excluded = all.lines().filter(|line| !rest.lines().any(|kept| kept == *line));
         assert_eq!(Vec::from_iter(excluded.map(|line| line.trim_start_matches("create /app/"))), ignored);
     }

@@ -73,9 +73,9 @@ const HTTP: &[(Method, &str, &str)] = &[
 
 /// Commands that look at the whole tree of the tenant.
 const SWEEPS: &[&str] = &[
-    "quorate export / --ephemerals",
+    "quorate export / --ephemerals --partial",
     "quorate search hush",
-    "quorate tree /",
+    "quorate tree / || [ $? = 5 ]",
     "quorate history -R /",
     "quorate du / -n 1000; quorate du /billing || true; quorate du /opened",
 ];

@@ -2,11 +2,12 @@
 //!
 //! Paths are those of files, relative to the top of the source, and begin with a slash.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::path::Path;
 
 use super::directory::at;
 use super::patterns::Patterns;
+use crate::acl_rewrite::print_list;
 use crate::exit::Failure;
 use crate::exposure::lineage_of;
 
@@ -19,6 +20,8 @@ pub(super) struct Exclusions {
     skipped: HashSet<String>,
     /// Directories that are not covered, so that the entries in them need no look at their ancestors.
     included: HashSet<String>,
+    /// What was left out only because git ignores it.
+    ignored: BTreeSet<String>,
 }
 
 impl Exclusions {
@@ -42,6 +45,9 @@ impl Exclusions {
     /// Decides about an entry of the source.
     pub(super) fn skips(&mut self, path: &str, is_directory: bool) -> bool {
         if self.covers(path, is_directory) {
+            if self.git.matches(path, is_directory) && !self.options.matches(path, is_directory) {
+                self.ignored.insert(path[1..].to_owned());
+            }
             self.skipped.insert(path.to_owned());
             return true;
         }
@@ -65,5 +71,9 @@ impl Exclusions {
             && (self.skipped.contains(path)
                 || self.options.matches(path, is_directory)
                 || self.git.matches(path, is_directory))
+    }
+
+    pub(super) fn print_ignored(&self) {
+        print_list("left out, because git ignores them; --no-gitignore applies them", &self.ignored);
     }
 }

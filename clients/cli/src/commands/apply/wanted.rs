@@ -46,6 +46,7 @@ impl Wanted {
                 false => read_file(file, limit, &mut exclusions),
             };
             let (contents, has_files) = read?;
+            exclusions.print_ignored();
             let _ = sender.send((exclusions, has_files));
             Ok(contents)
         };
