@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/quorate/quorate/clients/go/quoratepb"
 )
 
 func TestLockIsLostWhileTheTokenFunctionHangs(t *testing.T) {
@@ -53,7 +55,11 @@ func TestEachWayToAskNoticesAPause(t *testing.T) {
 	for name, isLost := range questions {
 		for _, subject := range []string{"session", "lock", "leadership"} {
 			synctest.Test(t, func(t *testing.T) {
-				session := openTestSession(t, connectTo(t, Config{}, &fakeServer{}))
+				server := &fakeServer{watch: func(stream quoratepb.WatchService_WatchServer) error {
+					<-stream.Context().Done()
+					return nil
+				}}
+				session := openTestSession(t, connectTo(t, Config{}, server))
 				lock := newLock(t.Context(), &contender{session: session, endsWithSession: true})
 				leading, cancel := joinContexts(t.Context(), lock.Context())
 				defer cancel()
@@ -63,6 +69,7 @@ func TestEachWayToAskNoticesAPause(t *testing.T) {
 				if contexts["session"] != session.Context() || contexts["lock"] != lock.Context() {
 					t.Error("a context has changed")
 				}
+				synctest.Wait()
 				if isLost(contexts[subject]) {
 					t.Errorf("%s of the %s: lost before the pause", name, subject)
 				}

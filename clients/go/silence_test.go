@@ -111,7 +111,8 @@ func TestEachLossHasItsOwnCause(t *testing.T) {
 		synctest.Wait()
 		isSilent.Store(true)
 		simulatedSuspension.Add(int64(3 * time.Second))
-		const pause = "this process did not run for 3.0 s"
+		// The question itself checks the clock, and the interval of checks does not count as a pause.
+		const pause = "this process did not run for 2.9 s"
 		expectLoss(t, session.Context(), ErrSessionExpired, "the session may have expired: "+pause)
 
 		isSilent.Store(false)
