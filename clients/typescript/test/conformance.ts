@@ -97,7 +97,7 @@ class StepCalls extends Calls {
   }
 
   protected override readOptions(options: ReadOptions): SentOptions {
-    return { ...super.readOptions(options), ...this.#minZxid() };
+    return { ...super.readOptions({ ...options, consistency: this.step.consistency }), ...this.#minZxid() };
   }
 
   protected override writeOptions(): SentOptions {
@@ -107,7 +107,9 @@ class StepCalls extends Calls {
       sequence: id.sequence,
       acknowledgedThrough: id.acknowledged_through ?? 0,
     };
-    return { ...super.writeOptions(), ...this.#minZxid(), ...(explicitId && { requestId: explicitId }) };
+    // The public methods refuse a consistency for a write.
+    const { consistency } = this.readOptions({});
+    return { ...super.writeOptions(), consistency, ...this.#minZxid(), ...(explicitId && { requestId: explicitId }) };
   }
 
   #minZxid() {
@@ -364,10 +366,7 @@ async function perform(op: string, step: Arguments): Promise<unknown> {
   if (local) return local(step);
   const operation = OPERATIONS[op];
   if (!operation) throw new Error(`unknown operation ${op}`);
-  return operation(new ZnodeClient(new StepCalls(step)), step, {
-    consistency: step.consistency,
-    timeoutMs: step.deadline_ms,
-  });
+  return operation(new ZnodeClient(new StepCalls(step)), step, { timeoutMs: step.deadline_ms });
 }
 
 for await (const line of createInterface({ input: process.stdin })) {
