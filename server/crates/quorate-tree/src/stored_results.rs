@@ -12,8 +12,11 @@
 //! - Within a tenant, the callers without a session together have at most [`TENANT_MAX`] of these results, and
 //!   [`TENANT_BYTES_MAX`] bytes. So the writes of one tenant do not delete the results of others.
 //!
-//! A repeated write whose result was evicted seems new. So each server notes up to which time it has evicted results.
+//! A repeated write whose result was evicted is refused while it is among the [`EvictedRequests`], and then seems new.
+//! For clients that say when they first sent it, each server also notes up to which time it has evicted results.
 //! Snapshots lack these times, so a server that loads one assumes each eviction that its results cannot rule out.
+
+pub(crate) mod evicted_requests;
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -23,6 +26,7 @@ use quorate_types::txn::RequestFingerprint;
 use quorate_types::{SessionId, Zxid, limits};
 use xxhash_rust::xxh3::{xxh3_128, xxh3_128_with_seed};
 
+use self::evicted_requests::EvictedRequests;
 use crate::digest::Digest;
 use crate::paged_map::PagedMap;
 use crate::reply;
@@ -147,6 +151,8 @@ pub(crate) enum RequestLookup<'a> {
     Reused(&'a StoredResult),
     /// The result is no longer stored.
     Forgotten,
+    /// The request was applied, but its result has made room for those of other clients.
+    Evicted,
 }
 
 /// A snapshot that is being written shares the clients' results, which are copied when they change.
@@ -156,6 +162,7 @@ pub(crate) struct StoredResults {
     /// Results of callers without a session, by zxid. A txn has at most one request.
     sessionless: BTreeMap<Zxid, Sessionless>,
     sessionless_bytes: usize,
+    evicted: EvictedRequests,
     /// The time of the last result that the limits of all callers have evicted.
     evicted_ms: Option<i64>,
     before_snapshot: Option<PossibleEviction>,
@@ -208,12 +215,16 @@ impl TenantResults {
 
 impl StoredResults {
     pub(crate) fn lookup(&self, key: ClientKey, fingerprint: &RequestFingerprint) -> RequestLookup<'_> {
-        let Some(client) = self.clients.get(&key) else { return RequestLookup::New };
+        let without_result = || match self.evicted.contains(key, fingerprint.id.sequence, fingerprint.operation) {
+            true => RequestLookup::Evicted,
+            false => RequestLookup::New,
+        };
+        let Some(client) = self.clients.get(&key) else { return without_result() };
         match client.find(fingerprint.id.sequence) {
             Ok(at) if client.results[at].operation == fingerprint.operation => RequestLookup::Done(&client.results[at]),
             Ok(at) => RequestLookup::Reused(&client.results[at]),
             Err(_) if fingerprint.id.sequence <= client.forgotten_through => RequestLookup::Forgotten,
-            Err(_) => RequestLookup::New,
+            Err(_) => without_result(),
         }
     }
 
@@ -364,7 +375,8 @@ impl StoredResults {
 
     /// Estimated length of all allocations.
     pub(crate) fn allocated_bytes(&self) -> usize {
-        self.bytes + self.clients.len() * (size_of::<ClientKey>() + size_of::<ClientResults>())
+        let client_bytes = self.clients.len() * (size_of::<ClientKey>() + size_of::<ClientResults>());
+        self.bytes + client_bytes + self.evicted.allocated_bytes()
     }
 
     fn forget_through(&mut self, digest: &mut Digest, key: ClientKey, through: u64) {
@@ -420,12 +432,18 @@ impl StoredResults {
     fn evict(&mut self, digest: &mut Digest, zxid: Zxid) -> i64 {
         let Sessionless { key, sequence, time_ms } =
             *self.sessionless.get(&zxid).expect("only results that exist are removed");
-        self.remove(digest, key, |client| client.find(sequence).ok());
+        let result = self.remove(digest, key, |client| client.find(sequence).ok());
+        self.evicted.add(key, sequence, result.operation);
         time_ms
     }
 
     /// Removes a result. A client without a session is removed with its last result.
-    fn remove(&mut self, digest: &mut Digest, key: ClientKey, index: impl FnOnce(&ClientResults) -> Option<usize>) {
+    fn remove(
+        &mut self,
+        digest: &mut Digest,
+        key: ClientKey,
+        index: impl FnOnce(&ClientResults) -> Option<usize>,
+    ) -> StoredResult {
         let client = self.client_mut(digest, key);
         let result =
             index(client).and_then(|at| client.results.remove(at)).expect("only results that exist are removed");
@@ -449,6 +467,7 @@ impl StoredResults {
                 digest.subtract(client.digest_term(key));
             }
         }
+        result
     }
 
     fn client_mut(&mut self, digest: &mut Digest, key: ClientKey) -> &mut ClientResults {

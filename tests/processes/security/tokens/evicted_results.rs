@@ -1,4 +1,4 @@
-//! A repetition that states its doubt is refused if its result may be gone, and only then.
+//! A retry is refused if its result is gone, or may be gone by the time that it states, and only then.
 
 use std::time::{Duration, Instant};
 
@@ -84,6 +84,7 @@ async fn repeated_idempotency_key_is_refused_after_an_eviction() {
     assert_eq!(post("first", &elapsed_ms()).await, first);
     write(&server, &token, 1, 850, None).await.unwrap();
     assert_eq!(post("first", &elapsed_ms()).await["code"], "REQUEST_ID_FORGOTTEN");
+    assert_eq!(post("first", "0").await["code"], "REQUEST_ID_FORGOTTEN", "curl does not state its doubt");
     assert_eq!(post("first", &u32::MAX.to_string()).await["code"], "REQUEST_ID_FORGOTTEN");
     assert_eq!(post("first", "1.5").await["code"], "BAD_ARGUMENTS");
     assert!(post("second", "0").await["stat"].is_object());

@@ -71,6 +71,10 @@ impl PendingRequestIds {
                 Ok(Some(Prepared::Answer(Ok(reply))))
             }
             RequestLookup::Reused(result) => Err(reused(sequence, result.zxid)),
+            RequestLookup::Evicted => {
+                let detail = "an earlier attempt at this write was applied, but its result is no longer stored";
+                Err(Error::new(Code::RequestIdForgotten, detail))
+            }
             RequestLookup::Forgotten => Err(forgotten(sequence, acknowledged.max(tree.results.forgotten_through(key)))),
         }
     }

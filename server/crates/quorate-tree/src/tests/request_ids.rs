@@ -187,7 +187,7 @@ fn callers_without_a_session_share_a_limit() {
     for (client, is_known) in [(0, false), (2, false), (3, true), (SESSIONLESS_MAX as u128, true)] {
         let found = results.lookup(key(client), &fingerprint(client));
         assert_eq!(matches!(found, RequestLookup::Done(_)), is_known, "{client}: {found:?}");
-        assert!(is_known || found == RequestLookup::New, "requests beyond the limit count as new");
+        assert!(is_known || found == RequestLookup::Evicted, "{client}: {found:?}");
     }
     let mut loaded = StoredResults::default();
     let mut loaded_digest = Digest::default();
@@ -195,12 +195,14 @@ fn callers_without_a_session_share_a_limit() {
         loaded.add_client(&mut loaded_digest, key, (**client).clone());
     }
     assert_eq!(loaded_digest, digest);
-    assert_eq!((loaded.len(), loaded.allocated_bytes()), (results.len(), results.allocated_bytes()));
+    assert_eq!(loaded.len(), results.len());
+    assert!(results.allocated_bytes().abs_diff(loaded.allocated_bytes()) < 100, "only three hashes are missing");
 }
 
 #[test]
 fn results_of_a_tenant_replace_no_others() {
     use crate::digest::Digest;
+    use crate::stored_results::evicted_requests::EVICTED_MAX;
     use crate::stored_results::{ClientKey, RequestLookup, StoredResult, StoredResults, TENANT_MAX};
     use quorate_types::Zxid;
     use quorate_types::txn::RequestFingerprint;
@@ -242,6 +244,14 @@ fn results_of_a_tenant_replace_no_others() {
         let found = results.lookup(ClientKey::new(SessionId::NONE, &request), &request);
         assert_eq!(matches!(found, RequestLookup::Done(_)), is_known, "{caller} {client}");
     }
+
+    let lookup = |results: &StoredResults, request| {
+        results.lookup(ClientKey::new(SessionId::NONE, &request), &request) == RequestLookup::Evicted
+    };
+    assert!(!lookup(&results, RequestFingerprint { operation: 3, ..fingerprint(TENANT, 2) }), "another write");
+    assert!(!lookup(&results, fingerprint(OTHER, 2)), "another caller");
+    (1..=EVICTED_MAX as u64).for_each(|later| store(&mut results, TENANT, last + later));
+    assert_eq!([2, 3].map(|client| lookup(&results, fingerprint(TENANT, client))), [false, true]);
 }
 
 #[test]
