@@ -45,7 +45,7 @@ func NewWithConfig(config Config) (*Client, error) {
 		timeout:      config.Timeout,
 		stallTimeout: config.stallTimeout(),
 		failFast:     config.FailFast,
-		cacheStart:   startRules{config.AllowStaleStart, config.RequireAccess},
+		cacheStart:   startRules{config.AllowStaleStart, config.RequireAccess || !config.WaitForAccess},
 		closed:       closed,
 		cancel:       cancel,
 	}

@@ -52,7 +52,10 @@ type Config struct {
 	// be old. Their [Health] is stale until there is a quorum.
 	AllowStaleStart bool
 
-	// RequireAccess lets their start fail if the caller may not read their znode. Otherwise they are stale until it may.
+	// WaitForAccess lets them start although the caller may not read their znode. They are stale until it may.
+	WaitForAccess bool
+
+	// RequireAccess lets such a start fail, as it does by default. It overrides WaitForAccess.
 	RequireAccess bool
 
 	// Logger gets warnings, and the reasons of retries at the level debug. Default: [slog.Default].

@@ -124,7 +124,7 @@ func TestUnlockReturnsWithoutServer(t *testing.T) {
 		c.session.running, c.session.stop = context.WithCancel(t.Context())
 		defer c.session.stop()
 		c.fence = Fence{"/lock/a", 7}
-		lock := &Lock{Fence: c.fence, contender: c}
+		lock := &Lock{Fence: c.fence, contender: c, forget: func() {}}
 		lock.ctx, lock.cancel = context.WithCancelCause(t.Context())
 		q.grpc.Stop()
 		var err error

@@ -32,6 +32,8 @@ type Lock struct {
 	contender *contender
 	ctx       context.Context
 	cancel    context.CancelCauseFunc
+	// forget removes the lock from those that its session holds.
+	forget func()
 }
 
 // Lock waits for an exclusive lock. The sessions that use the same path get it in the order of their requests. The
@@ -46,6 +48,7 @@ func (s *Session) Lock(ctx context.Context, path string, options ...LockOption) 
 
 // acquire joins the queue, and waits for the lock.
 func (c *contender) acquire(ctx context.Context, data []byte) (*Lock, error) {
+	c.session.warnIfHeld(c.directory, false)
 	waiting, cancel := c.session.whileAlive(ctx)
 	defer cancel()
 	err := c.join(waiting, data)
@@ -58,12 +61,12 @@ func (c *contender) acquire(ctx context.Context, data []byte) (*Lock, error) {
 		}
 		return nil, err
 	}
-	return newLock(ctx, c), nil
+	return newLock(ctx, c, false), nil
 }
 
 // newLock returns the lock that a contender holds. Its context has the values of ctx.
-func newLock(ctx context.Context, c *contender) *Lock {
-	l := &Lock{Fence: c.fence, contender: c}
+func newLock(ctx context.Context, c *contender, isShared bool) *Lock {
+	l := &Lock{Fence: c.fence, contender: c, forget: c.session.heldLocks.add(c.directory, isShared)}
 	held, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	l.ctx, l.cancel = alsoEndingWith(held, cancel, c.session.Context()), cancel
 	go l.watch(held)
@@ -91,6 +94,7 @@ func (l *Lock) Context() context.Context { return l.ctx }
 // in the background, or with the session.
 func (l *Lock) Unlock(ctx context.Context) error {
 	l.cancel(errReleased)
+	l.forget()
 	ctx, cancel := l.contender.session.withDeadline(ctx)
 	defer cancel()
 	err := l.contender.leave(ctx)
@@ -121,6 +125,7 @@ func (l *Lock) watch(ctx context.Context) {
 		// After a pause, the deletion can be noticed before the loss of the session that has caused it.
 		err = l.contender.session.life.withCause(errDeleted)
 	}
+	l.forget()
 	l.cancel(err)
 	// If the session turns out to be alive, the znode would block all later contenders.
 	l.contender.abandon()

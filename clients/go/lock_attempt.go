@@ -20,6 +20,7 @@ func (s *Session) TryLock(ctx context.Context, path string, options ...LockOptio
 // limits the wait, but not the time for which the lock is held.
 func (s *Session) SharedLock(ctx context.Context, path string, options ...LockOption) (*Lock, error) {
 	request := &quoratepb.AcquireRequest{Path: path, Mode: quoratepb.LockMode_LOCK_MODE_READ, KeepPlace: true}
+	s.warnIfHeld(path, true)
 	return s.acquire(ctx, request, options)
 }
 
@@ -52,7 +53,8 @@ func (s *Session) acquire(ctx context.Context, request *quoratepb.AcquireRequest
 		return nil, nil
 	}
 	fence := Fence{a.held.GetCheck().GetPath(), a.held.Token}
-	return newLock(ctx, &contender{session: s, directory: request.Path, fence: fence}), nil
+	isShared := request.Mode == quoratepb.LockMode_LOCK_MODE_READ
+	return newLock(ctx, &contender{session: s, directory: request.Path, fence: fence}, isShared), nil
 }
 
 // lockAttempt is a contender whose znode the servers manage. It is named by a request id of its session, by which any

@@ -26,7 +26,7 @@ func TestLockIsLostWhileTheTokenFunctionHangs(t *testing.T) {
 		session.life = newLiveness(now(), time.Second, discardLog)
 		session.running, session.stop = context.WithCancel(t.Context())
 		defer session.stop()
-		lock := &Lock{Fence: Fence{path: "/a"}, contender: &contender{session: session}}
+		lock := &Lock{Fence: Fence{path: "/a"}, contender: &contender{session: session}, forget: func() {}}
 		lock.ctx, lock.cancel = context.WithCancelCause(t.Context())
 		go lock.watch(lock.ctx)
 		<-called
@@ -60,7 +60,7 @@ func TestEachWayToAskNoticesAPause(t *testing.T) {
 					return nil
 				}}
 				session := openTestSession(t, connectTo(t, Config{}, server))
-				lock := newLock(t.Context(), &contender{session: session, endsWithSession: true})
+				lock := newLock(t.Context(), &contender{session: session, endsWithSession: true}, false)
 				leading, cancel := joinContexts(t.Context(), lock.Context())
 				defer cancel()
 				contexts := map[string]context.Context{

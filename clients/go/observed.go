@@ -3,6 +3,7 @@ package quorate
 import (
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate/clients/go/quoratepb"
@@ -16,6 +17,8 @@ const oldTimelineMax = 6 * time.Second
 // never go back in time.
 type observedState struct {
 	log *slog.Logger
+	// isSynced is set when a write or a linearizable read has succeeded. Until then, zxid may lack an acknowledged write.
+	isSynced atomic.Bool
 
 	mu        sync.Mutex
 	isKnown   bool
@@ -60,6 +63,15 @@ func (s *observedState) record(header *quoratepb.ReplyHeader) {
 func (s *observedState) replace(header *quoratepb.ReplyHeader) {
 	s.isKnown, s.replacedSince = true, time.Time{}
 	s.clusterID, s.zxid, s.timelineID = header.GetClusterId(), header.GetZxid(), header.GetTimelineId()
+}
+
+// chooseConsistency makes a read linearizable if it names neither a consistency nor a zxid, and the client is not
+// synced.
+func (s *observedState) chooseConsistency(options *quoratepb.RequestOptions) {
+	isNamed := options.Consistency != quoratepb.Consistency_CONSISTENCY_UNSPECIFIED || options.MinZxid != nil
+	if !isNamed && !s.isSynced.Load() {
+		options.Consistency = quoratepb.Consistency_CONSISTENCY_LINEARIZABLE
+	}
 }
 
 // minZxid returns the min_zxid of a read: the newest state, or the caller's own bound if that is higher. A bound from

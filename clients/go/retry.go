@@ -62,6 +62,11 @@ func (c *call) markResults() {
 
 func (c *call) isWrite() bool { return c.kind == writes }
 
+// syncs tells whether the reply has a state with all writes that were acknowledged before the call.
+func (c *call) syncs() bool {
+	return c.isWrite() || c.readOptions.GetConsistency() == quoratepb.Consistency_CONSISTENCY_LINEARIZABLE
+}
+
 // isWriteOfSession is false for opening and closing a session.
 func (c *call) isWriteOfSession() bool { return c.writeOptions.GetSession() != nil }
 
@@ -93,6 +98,9 @@ func (c *core) retry(ctx *callContext, call *call) error {
 		err := c.attempt(ctx, call)
 		if err == nil {
 			call.markResults()
+			if call.syncs() {
+				c.observed.isSynced.Store(true)
+			}
 			return nil
 		}
 		call.recordFailure(err)

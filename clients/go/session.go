@@ -27,8 +27,9 @@ var errClientClosed = newError(ErrClosed, "the client was closed")
 // Its calls take effect in the order in which they are made, if the caller waits for each of them.
 type Session struct {
 	znodes
-	timeout time.Duration
-	life    *liveness
+	timeout   time.Duration
+	life      *liveness
+	heldLocks heldLocks
 	// running is a context that ends with the session. stop cancels it.
 	running context.Context
 	stop    context.CancelFunc

@@ -85,6 +85,7 @@ func (z *znodes) streamTree(ctx context.Context, request *quoratepb.StreamTreeRe
 	}
 	defer stream.close()
 	options := z.options(&request.Options)
+	z.observed.chooseConsistency(options)
 	options.MinZxid = z.observed.minZxid(options.Consistency, nil)
 	tree, err := quoratepb.NewZnodeServiceClient(stream.connection.grpc).StreamTree(stream.ctx, request)
 	if err != nil {

@@ -184,6 +184,10 @@ func (w *watcher) receiveAll(stream *stream) *Error {
 	create := &quoratepb.WatchRequest_Create{Create: w.state.nextRequest(w.observed)}
 	create.Create.Access.Required = w.health.rules.requiresAccess
 	create.Create.Access.WasDenied = w.health.doubt == errDenied
+	if w.health.rules.allowsStale {
+		// A linearizable start would wait for a quorum.
+		create.Create.Options.Consistency = quoratepb.Consistency_CONSISTENCY_SESSION
+	}
 	isLocal := w.health.rules.allowsStale && !w.health.hasWorked && w.failures > 0
 	if isLocal {
 		create.Create.Options = &quoratepb.RequestOptions{Consistency: quoratepb.Consistency_CONSISTENCY_LOCAL}

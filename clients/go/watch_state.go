@@ -53,6 +53,8 @@ func (s *watchState) nextRequest(observed *observedState) *quoratepb.WatchCreate
 		if s.timelineID != 0 {
 			request.Options.TimelineId = &s.timelineID
 		}
+	} else {
+		observed.chooseConsistency(request.Options)
 	}
 	request.Options.MinZxid = observed.minZxidAt(s.zxid)
 	return request

@@ -20,6 +20,7 @@ type znodes struct {
 func (z *znodes) read(ctx context.Context, request proto.Message, field **quoratepb.RequestOptions,
 	reply response) error {
 	options, kind := z.options(field), reads
+	z.observed.chooseConsistency(options)
 	canWait := options.Session != nil || options.MinZxid != nil || options.TimelineId != nil
 	if options.Consistency == quoratepb.Consistency_CONSISTENCY_LOCAL && !canWait {
 		kind = localReads

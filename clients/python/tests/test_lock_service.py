@@ -34,6 +34,17 @@ def test_readers_share_and_do_not_overtake(client, pool):
         assert first.token < second.token < writer.result(WAIT_MAX).token
 
 
+def test_wait_for_the_own_session_is_logged(client, caplog):
+    with client.session() as session:
+        with session.shared_lock("/own"), session.shared_lock("/own"):
+            pass
+        with session.lock("/own"):
+            assert "reentrant" not in caplog.text
+            with pytest.raises(Timeout):
+                session.shared_lock("/own", timeout=0.1)
+    assert "not reentrant path=/own" in caplog.text
+
+
 def test_wait_keeps_its_place_and_delays_no_write(client, pool, monkeypatch):
     monkeypatch.setattr(reader, "WAIT_MS", 50)
     monkeypatch.setattr(request_ids, "SPAN_MAX", 4)

@@ -67,7 +67,9 @@ export class Calls {
     const { core, sessionClosed } = this;
     const plan = { method, kind, message, options, requestIds, timeoutMs, signal, sessionClosed };
     try {
-      return (await Call.make(core, plan)) as MessageShape<O>;
+      const reply = (await Call.make(core, plan)) as MessageShape<O>;
+      core.freshness.isSynced ||= kind === "write" || options?.consistency === Consistency.LINEARIZABLE;
+      return reply;
     } catch (error) {
       throw withCallerInStack(error);
     }
@@ -120,7 +122,8 @@ export class Calls {
 
   /** Returns the options that all attempts at a read send. */
   protected readOptions({ consistency }: ReadOptions): SentOptions {
-    const sent = consistency === undefined ? Consistency.SESSION : toWireEnum(Consistency, consistency);
+    const { defaultConsistency } = this.core.freshness;
+    const sent = consistency === undefined ? defaultConsistency : toWireEnum(Consistency, consistency);
     return { consistency: sent, session: this.session };
   }
 

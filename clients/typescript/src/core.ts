@@ -58,7 +58,7 @@ export class Core {
     const isLimited = limitWithoutTls && parsed.some(({ url }) => url.startsWith("http:"));
     this.silenceAdvice = isLimited ? `; ${limitWithoutTls}` : "";
     this.failFast = failFast;
-    this.cacheStart = { allowStaleStart: options.allowStaleStart, requireAccess: options.requireAccess };
+    this.cacheStart = { allowStaleStart: options.allowStaleStart, requireAccess: options.requireAccess ?? true };
     this.logger = logger;
     this.freshness = new Freshness(logger);
     this.credentials = new Credentials(token, tenant, logger, options.login);

@@ -5,7 +5,7 @@ import { ConnectError } from "@connectrpc/connect";
 
 import { readErrorDetails } from "./error-details.js";
 import type { Logger } from "./options.js";
-import type { ReplyHeader, ZxidBound } from "./proto/quorate/v1/common_pb.js";
+import { Consistency, type ReplyHeader, type ZxidBound } from "./proto/quorate/v1/common_pb.js";
 
 /**
  * The timeline id changes when the data is replaced, by a backup or by a new ensemble. After a restore of a backup,
@@ -18,11 +18,18 @@ const OLD_TIMELINE_MAX_MS = 6_000;
 export type State = Pick<ReplyHeader, "clusterId" | "zxid" | "timelineId">;
 
 export class Freshness {
+  /** Whether a write or a linearizable read has succeeded. Until then, the bound may lack an acknowledged write. */
+  isSynced = false;
   #newest?: State;
   /** Time of the first reply in a row with another timeline than `#newest`; undefined after any other reply. */
   #replacedSince?: number;
 
   constructor(private readonly logger?: Logger) {}
+
+  /** The consistency of a read or a new watch that names none. */
+  get defaultConsistency(): Consistency {
+    return this.isSynced ? Consistency.SESSION : Consistency.LINEARIZABLE;
+  }
 
   /** The lower bound for later reads; undefined before the first reply. */
   get bound(): Pick<ZxidBound, "clusterId" | "zxid"> | undefined {

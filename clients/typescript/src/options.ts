@@ -32,7 +32,7 @@ export interface ClientOptions {
    * `health` is stale until there is a quorum.
    */
   allowStaleStart?: boolean;
-  /** Their start fails if you may not read their znode. Default: they start, and are stale until you may. */
+  /** By default, their start fails if you may not read their znode. With `false`, they are stale until you may. */
   requireAccess?: boolean;
   /**
    * Default: no log, except that `console.warn` tells of unknown options, of lost sessions, and when a watch, a cache
@@ -53,9 +53,11 @@ export interface CallOptions {
 export interface ReadOptions extends CallOptions {
   /**
    * Writes that the returned state includes at least:
-   * - `session` (default): all that this client has seen, and all that were acknowledged more than 5 s ago;
+   * - `session`: all that this client has seen, and all that were acknowledged more than 5 s ago;
    * - `linearizable`: all that were acknowledged to any client before the read;
    * - `local`: none in particular. The server also answers without a quorum.
+   *
+   * Default: `linearizable` until a write or a linearizable read of this client has succeeded, then `session`.
    */
   consistency?: "session" | "linearizable" | "local";
 }

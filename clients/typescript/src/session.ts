@@ -16,6 +16,7 @@ import { LockMode } from "./proto/quorate/v1/lock_pb.js";
 import { SessionService } from "./proto/quorate/v1/session_pb.js";
 import { ZnodeService } from "./proto/quorate/v1/znode_pb.js";
 import { lead } from "./recipes/election.js";
+import { HeldLocks } from "./recipes/held-locks.js";
 import { acquireLock, acquireSharedLock, tryLock, withLock } from "./recipes/lock.js";
 import type { Lock, LockOptions, TryLockOptions } from "./recipes/lock.js";
 import { RequestIds } from "./request-ids.js";
@@ -76,6 +77,8 @@ export class Session extends ZnodeClient {
   readonly id: bigint;
   /** The granted timeout. */
   readonly timeoutMs: number;
+  /** @internal */
+  readonly heldLocks = new HeldLocks(this.calls.core.logger);
   readonly #states = new Latest<SessionState>("CONNECTED");
   /** Aborts when the session has ended for good. */
   readonly #ending: LinkedAbortController;

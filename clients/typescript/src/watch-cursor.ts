@@ -6,8 +6,9 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import { errorOfMessage, hasReason, QuorateError } from "./errors.js";
+import type { Freshness } from "./freshness.js";
 import { dataJson, hex, type Json, statJson } from "./json.js";
-import { Consistency, type ReplyHeader, type ZxidBound } from "./proto/quorate/v1/common_pb.js";
+import { Consistency, type ReplyHeader } from "./proto/quorate/v1/common_pb.js";
 import {
   type Event,
   EventType,
@@ -89,6 +90,8 @@ export class WatchCursor {
   /** What the server has said about the caller at the last start. */
   access = { denied: false, callerId: 0n };
   requiresAccess = false;
+  /** Whether a start has to work without a quorum. */
+  allowsStale = false;
   /** Whether the next request accepts a state of any age. */
   isLocal = false;
 
@@ -108,9 +111,10 @@ export class WatchCursor {
   }
 
   /** Returns the request that starts or continues the watch on a server that has applied at least `bound`. */
-  request(bound: Pick<ZxidBound, "clusterId" | "zxid"> | undefined): MessageInitShape<typeof WatchCreateSchema> {
+  request({ bound, defaultConsistency }: Freshness): MessageInitShape<typeof WatchCreateSchema> {
     const { recursive, children, initial, data, previousData, exclude = [], progressIntervalMs } = this.options;
     const position = this.#position;
+    const consistency = position || this.allowsStale ? Consistency.SESSION : defaultConsistency;
     const timelineId = position && this.#timelineId;
     // A server that is behind would reject a start above its own zxid.
     const minZxid = bound && position && position.zxid > bound.zxid ? { ...bound, zxid: position.zxid } : bound;
@@ -131,7 +135,7 @@ export class WatchCursor {
         callerId: initial ? this.access.callerId : 0n,
         wasDenied: this.access.denied,
       },
-      options: this.isLocal ? { consistency: Consistency.LOCAL } : { minZxid, timelineId },
+      options: this.isLocal ? { consistency: Consistency.LOCAL } : { consistency, minZxid, timelineId },
     };
   }
 

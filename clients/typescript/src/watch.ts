@@ -51,7 +51,7 @@ export const openWatch: OpenWatch = (core, cursor, options) =>
     isResumable: true,
     balancedStartMs: core.stallTimeoutMs,
     requests: async function* ({ token, signal }) {
-      yield { action: { case: "create" as const, value: cursor.request(core.freshness.bound) } };
+      yield { action: { case: "create" as const, value: cursor.request(core.freshness) } };
       for await (const newer of core.credentials.renewals(token, signal)) {
         yield { action: { case: "token" as const, value: newer } };
       }
@@ -64,7 +64,7 @@ export const subscribe: OpenWatch = (core, cursor, options) =>
   openStream(core, WatchService.method.subscribe, {
     ...options,
     requests: async function* () {
-      yield { watches: [cursor.request(core.freshness.bound)] };
+      yield { watches: [cursor.request(core.freshness)] };
     },
     read: (reply) => cursor.read(reply),
   });
@@ -107,7 +107,8 @@ export async function* followZnode(
       try {
         await sleep(waitMs, controller.signal);
         cursor.requiresAccess = upkeep.rules.requireAccess === true;
-        cursor.isLocal = upkeep.rules.allowStaleStart === true && !upkeep.hasWorked && failures > 0;
+        cursor.allowsStale = upkeep.rules.allowStaleStart === true;
+        cursor.isLocal = cursor.allowsStale && !upkeep.hasWorked && failures > 0;
         for await (const events of core.openWatch(core, cursor, { signals, silenceMaxMs, onConnection })) {
           if (events.length > 0) failures = 0;
           hasStarted = true;

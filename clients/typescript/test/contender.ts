@@ -51,7 +51,6 @@ const options = {
   token: TOKEN_FILE ? tokenFile(TOKEN_FILE) : undefined,
   tls: CA_FILE ? { ca: CA_FILE } : undefined,
   allowStaleStart: Boolean(START_OPTIONS),
-  requireAccess: Boolean(START_OPTIONS),
 };
 const client = new Client(process.argv[2], options);
 

@@ -111,7 +111,7 @@ test("each way to ask notices a pause before any timer expires", async () => {
   ];
   for (const ask of questions) {
     const { core, session } = await open();
-    const { signal } = new Lock(session, new Contender(session, "/lock"), "/lock/a", 1n);
+    const { signal } = new Lock(session, new Contender(session, "/lock"), "/lock/a", 1n, false);
     assert.ok(!signal.aborted);
     clock.suspendMachine(2 * TIMEOUT_MS);
     ask(session, signal);
@@ -136,7 +136,7 @@ test("the pause is the cause if a lock finds its znode deleted before any timer 
   server.reply = () => never;
   // The fake server has no watches, so the lock asks whether its znode exists.
   session.exists = async () => void clock.suspendMachine(2 * TIMEOUT_MS);
-  const { signal } = new Lock(session, new Contender(session, "/lock"), "/lock/a", 1n);
+  const { signal } = new Lock(session, new Contender(session, "/lock"), "/lock/a", 1n, false);
   await once(signal, "abort");
   const { reason, path, message } = signal.reason as QuorateError;
   assert.deepEqual([reason, path], ["NO_NODE", "/lock/a"]);

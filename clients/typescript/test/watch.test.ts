@@ -15,6 +15,7 @@ import {
 import { ZnodeService } from "../src/proto/quorate/v1/znode_pb.js";
 import { untilGone } from "../src/recipes/znodes.js";
 import type { WatchOptions } from "../src/watch.js";
+import { Freshness } from "../src/freshness.js";
 import { WatchCursor } from "../src/watch-cursor.js";
 import { Clock } from "./clock.js";
 import { fakeClient, header, never, stat } from "./fake.js";
@@ -117,7 +118,7 @@ test("a cancellation moves the position neither forward nor to another timeline"
   };
   read(1n, created(5n));
   assert.throws(() => read(2n, canceled(ErrorReason.UNAVAILABLE, 9n)), { reason: "UNAVAILABLE" });
-  const { startZxid, options } = cursor.request(undefined);
+  const { startZxid, options } = cursor.request(new Freshness());
   assert.deepEqual([startZxid, options?.timelineId], [5n, 1n]);
 });
 

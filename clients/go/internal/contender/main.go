@@ -40,7 +40,6 @@ func newClient() *quorate.Client {
 		config.TLS = &quorate.TLS{CA: file}
 	}
 	_, config.AllowStaleStart = os.LookupEnv("START_OPTIONS")
-	config.RequireAccess = config.AllowStaleStart
 	client, err := quorate.NewWithConfig(config)
 	if err != nil {
 		log.Fatal(err)

@@ -75,7 +75,7 @@ class Context:
     timeout: float
     fail_fast: bool
     allow_stale_start: bool = False
-    require_access: bool = False
+    require_access: bool = True
     sessions: set[Session] = field(default_factory=set)
     """The sessions that have not ended."""
 
@@ -183,14 +183,21 @@ class Calls:
             self._session.ensure_not_ended()
 
     async def read(
-        self, method: Method, *, consistency: Consistency = "session", timeout: float | None = None, **fields: Any
+        self, method: Method, *, consistency: Consistency | None = None, timeout: float | None = None, **fields: Any
     ) -> Message:
         """Makes a call that changes nothing. `fields` are those of the request."""
         self.ensure_open()
+        consistency = consistency or self._default_consistency()
         options, kind = self._reads.get(consistency) or self._prepare_reads(consistency)
         kind = "read" if method is SYNC else kind
         message, freshness = method.request(options=options, **fields), Freshness(self.context.observed)
-        return await self._repeat(Request(method, message, self._deadline(timeout), kind, True, freshness))
+        reply = await self._repeat(Request(method, message, self._deadline(timeout), kind, True, freshness))
+        if consistency == "linearizable":
+            self.context.observed.is_synced = True
+        return reply
+
+    def _default_consistency(self) -> Consistency:
+        return "session" if self.context.observed.is_synced else "linearizable"
 
     def _prepare_reads(self, consistency: Consistency) -> tuple[Message, Kind]:
         options = self.read_options(consistency)
@@ -198,15 +205,16 @@ class Calls:
         self._reads[consistency] = options, "local read" if is_local else "read"
         return self._reads[consistency]
 
-    def read_options(self, consistency: Consistency = "session") -> Message:
+    def read_options(self, consistency: Consistency | None) -> Message:
         """Returns the options of a read, to which `Freshness` adds the state that it requires."""
+        consistency = consistency or self._default_consistency()
         options = RequestOptions(consistency=f"CONSISTENCY_{consistency.upper()}")
         options.MergeFrom(self._options)
         return options
 
-    def watch_options(self) -> Message:
+    def watch_options(self, consistency: Consistency | None) -> Message:
         """Returns the options of a watch. They name no session, so that the watch continues after the session ends."""
-        options = self.read_options()
+        options = self.read_options(consistency)
         Freshness(self.context.observed).add_to(options)
         if self._session is not None:
             options.ClearField("session")
@@ -267,6 +275,8 @@ class Calls:
             freshness=request.freshness,
         )
         reply = await self.context.repeat(attempts, request.deadline, lambda wait: self._send(request, attempts, wait))
+        if request.kind == "write":
+            self.context.observed.is_synced = True
         if attempts.is_in_doubt and request.method is MULTI:
             for result in reply.results:
                 if result.HasField("error"):

@@ -50,7 +50,7 @@ class Client(Znodes):
     - `fail_fast`: calls fail as soon as no server can be reached, instead of after their timeout.
     - `allow_stale_start`: caches and lists of instances start without a quorum, from the state of one server, which may
       be old. Their `health` is stale until there is a quorum.
-    - `require_access`: their start fails if you may not read their znode. Otherwise they are stale until you may.
+    - `require_access`: their start fails if you may not read their znode. With `False`, they are stale until you may.
     """
 
     _runtime_type: ClassVar[type[Runtime]] = EventLoop
@@ -70,7 +70,7 @@ class Client(Znodes):
         timeout: float = DEFAULT_TIMEOUT,
         fail_fast: bool = False,
         allow_stale_start: bool = False,
-        require_access: bool = False,
+        require_access: bool = True,
     ) -> None:
         if sum(given is not None for given in (token, token_file, password)) > 1:
             raise QuorateError("BAD_ARGUMENTS", "give only one of `token`, `token_file` and `password`")

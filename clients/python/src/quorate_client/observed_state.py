@@ -27,6 +27,8 @@ class ObservedState:
 
     def __init__(self) -> None:
         self.newest: State | None = None
+        self.is_synced = False
+        """Whether a write or a linearizable read has succeeded. Until then, `newest` may lack an acknowledged write."""
         self._replaced_since: float | None = None  # time of the first reply with another timeline than `newest`
 
     def record(self, header: Message, zxid: int = 0) -> None:

@@ -17,6 +17,7 @@ from quorate_client.future import Future
 from quorate_client.keep_alives import KeepAlives, touch
 from quorate_client.messages import Message
 from quorate_client.recipes.election import work_until_lost
+from quorate_client.recipes.held_locks import HeldLocks
 from quorate_client.recipes.lock import Contender, Lock, acquire
 from quorate_client.recipes.reader import Reader
 from quorate_client.recipes.roll_call import RollCall
@@ -87,6 +88,7 @@ class Session(Znodes):
         self._lock = threading.RLock()  # a signal handler can close the session while its thread does
         self._closing: Future[None] | None = None
         self._roll_call = RollCall(self)
+        self._held_locks = HeldLocks()
         self._keep_alives: KeepAlives | None = None
         self._keeper = self.runtime.spawn(self._stay_alive())
         calls.context.sessions.add(self)

@@ -161,7 +161,8 @@ class Watch(Resource):
     async def _open(self, closed: Future[None]) -> None:
         context, wait = self._calls.context, max(self._next_start - time.monotonic(), 0)
         stream = await Stream.open(context, WATCH, wait + context.timeout, wait=wait, interrupts=(closed,))
-        request = self._state.next_request(self._calls.watch_options())
+        needs_no_leader = self._state.position is not None or self._upkeep.allows_stale_start
+        request = self._state.next_request(self._calls.watch_options("session" if needs_no_leader else None))
         request.access.required = self._upkeep.requires_access
         request.access.was_denied = self._upkeep.doubt is not None and self._upkeep.doubt.reason == "NO_AUTH"
         self._is_local = self._upkeep.wants_local_state

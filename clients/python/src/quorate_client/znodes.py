@@ -40,9 +40,10 @@ from quorate_client.watch import Watch
 class Znodes(Resource):
     """Paths are absolute. `timeout` is in seconds, by default that of the client.
 
-    Reads take a `consistency`: `"session"` (the default) never returns an older state than earlier replies to this
-    client, `"linearizable"` includes every write that was acknowledged before the read, and `"local"` returns the
-    server's state, however old it is.
+    Reads take a `consistency`: `"session"` never returns an older state than earlier replies to this client,
+    `"linearizable"` includes every write that was acknowledged before the read, and `"local"` returns the server's
+    state, however old it is. The default is `"linearizable"` until a write or a linearizable read of this client has
+    succeeded, and `"session"` from then on.
     """
 
     def __init__(self, calls: Calls) -> None:
@@ -69,13 +70,13 @@ class Znodes(Resource):
         reply = await self._calls.write(messages.CREATE, **request, create_parents=parents, timeout=timeout)
         return Znode(reply.path, data, stat_of(reply))
 
-    async def get(self, path: str, *, consistency: Consistency = "session", timeout: float | None = None) -> Znode:
+    async def get(self, path: str, *, consistency: Consistency | None = None, timeout: float | None = None) -> Znode:
         """Reads a znode."""
         reply = await self._calls.read(messages.GET, path=path, consistency=consistency, timeout=timeout)
         return Znode(path, data_of(reply), stat_of(reply))
 
     async def get_many(
-        self, paths: Iterable[str], *, consistency: Consistency = "session", timeout: float | None = None
+        self, paths: Iterable[str], *, consistency: Consistency | None = None, timeout: float | None = None
     ) -> dict[str, Znode]:
         """Reads up to 4,096 znodes with 1 MiB as of one zxid. Returns those that exist, by path."""
         paths, found = list(paths), {}
@@ -89,7 +90,7 @@ class Znodes(Resource):
         return found
 
     async def exists(
-        self, path: str, *, consistency: Consistency = "session", timeout: float | None = None
+        self, path: str, *, consistency: Consistency | None = None, timeout: float | None = None
     ) -> Stat | None:
         """Returns the stat of a znode; `None` if it does not exist."""
         reply = await self._calls.read(messages.EXISTS, path=path, consistency=consistency, timeout=timeout)
@@ -148,7 +149,7 @@ class Znodes(Resource):
         *,
         stat: bool = False,
         data: bool = False,
-        consistency: Consistency = "session",
+        consistency: Consistency | None = None,
         timeout: float | None = None,
     ) -> AsyncIterator[Child]:
         """Iterates over the children, ordered by name. `stat` and `data` say what to read besides the names."""
@@ -178,7 +179,7 @@ class Znodes(Resource):
         depth: int | None = None,
         at_zxid: int | None = None,
         at_time: datetime | None = None,
-        consistency: Consistency = "session",
+        consistency: Consistency | None = None,
     ) -> AsyncIterator[TreeNode]:
         """Iterates over a znode and its descendants as of one zxid, parents first.
 
@@ -221,13 +222,13 @@ class Znodes(Resource):
         finally:
             stream.close()
 
-    async def count(self, path: str, *, consistency: Consistency = "session", timeout: float | None = None) -> int:
+    async def count(self, path: str, *, consistency: Consistency | None = None, timeout: float | None = None) -> int:
         """Returns the number of descendants."""
         method = messages.COUNT_DESCENDANTS
         reply = await self._calls.read(method, path=path, consistency=consistency, timeout=timeout)
         return int(reply.count)
 
-    async def get_acl(self, path: str, *, consistency: Consistency = "session", timeout: float | None = None) -> Acl:
+    async def get_acl(self, path: str, *, consistency: Consistency | None = None, timeout: float | None = None) -> Acl:
         """Reads the ACL. Digests are masked for callers who may not change it."""
         reply = await self._calls.read(messages.GET_ACL, path=path, consistency=consistency, timeout=timeout)
         return Acl(acl_entries(reply.acl.entries), stat_of(reply))
@@ -246,7 +247,7 @@ class Znodes(Resource):
         return stat_of(await self._calls.write(messages.SET_ACL, **request, timeout=timeout))
 
     async def check_access(
-        self, path: str, *, consistency: Consistency = "session", timeout: float | None = None
+        self, path: str, *, consistency: Consistency | None = None, timeout: float | None = None
     ) -> Access:
         """Returns what this caller may do with a znode."""
         reply = await self._calls.read(messages.CHECK_ACCESS, path=path, consistency=consistency, timeout=timeout)

@@ -41,12 +41,13 @@ export class Lock {
   #isReleased = false;
 
   /** @internal */
-  constructor(session: Session, contender: Place, path: string, token: bigint) {
+  constructor(session: Session, contender: Place, path: string, token: bigint, isShared: boolean) {
     this.path = path;
     this.token = token;
     this.#session = session;
     this.#contender = contender;
     this.#holding = new LinkedAbortController([session.lost]);
+    session.heldLocks.add(path, isShared, this.signal);
     checkWhenAsked(this.signal, () => session.checkClock());
     void this.#awaitDeletion();
   }
@@ -125,11 +126,12 @@ export async function acquireLock(session: Session, path: string, options: LockO
   if (limits.timeoutMs <= 0) {
     return (await tryLock(session, path, LockMode.EXCLUSIVE, options)) ?? Promise.reject(limits.timeoutError());
   }
+  session.heldLocks.warnIfBlocking(path, false);
   const contender = new Contender(session, path);
   return leaveOnFailure(contender, limits, async (signal) => {
     const created = await contender.enter(options.data ?? null, signal);
     await contender.awaitTurn(signal);
-    return new Lock(session, contender, created.path, created.stat.czxid);
+    return new Lock(session, contender, created.path, created.stat.czxid, false);
   });
 }
 
@@ -139,10 +141,11 @@ export async function acquireSharedLock(session: Session, path: string, options:
   if (limits.timeoutMs <= 0) {
     return (await tryLock(session, path, LockMode.READ, options)) ?? Promise.reject(limits.timeoutError());
   }
+  session.heldLocks.warnIfBlocking(path, true);
   const attempt = new LockAttempt(session, path, LockMode.READ, options.data ?? null);
   return leaveOnFailure(attempt, limits, async (signal) => {
     const { check, token } = await attempt.take(signal);
-    return new Lock(session, attempt, check!.path, token);
+    return new Lock(session, attempt, check!.path, token, true);
   });
 }
 
@@ -163,7 +166,7 @@ export function tryLock(
   const attempt = new LockAttempt(session, path, mode, options.data ?? null);
   return leaveOnFailure(attempt, limits, async (signal) => {
     const held = await attempt.takeIfFree(signal);
-    return held && new Lock(session, attempt, held.check!.path, held.token);
+    return held && new Lock(session, attempt, held.check!.path, held.token, mode === LockMode.READ);
   });
 }
 

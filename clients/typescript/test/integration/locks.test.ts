@@ -100,6 +100,17 @@ test("readers share a lock, and wait for an earlier writer without stalling thei
   assert.deepEqual(order, ["writer", "reader"]);
 });
 
+test("a wait for the own session is logged", needsServer, async (t) => {
+  const warn = t.mock.fn();
+  using own = new Client(address, { ...patient, logger: { debug: t.mock.fn(), warn } });
+  const session = await own.openSession(patient);
+  await session.sharedLock("/own", () => session.sharedLock("/own", t.mock.fn()));
+  await session.acquireLock("/own");
+  assert.equal(warn.mock.callCount(), 0);
+  await assert.rejects(session.acquireSharedLock("/own", { timeoutMs: 100 }), { reason: "TIMEOUT" });
+  assert.match(String(warn.mock.calls[0]?.arguments[0]), /not reentrant/);
+});
+
 test("a reader that gives up leaves no znode, and its wait ends with its session", needsServer, async () => {
   const [holder, waiter] = [await client.openSession(patient), await client.openSession(patient)];
   await holder.acquireLock("/busy");

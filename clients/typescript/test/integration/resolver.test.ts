@@ -121,8 +121,8 @@ void describe("the resolver", { ...needsServer, concurrency: true }, () => {
     await owner.create("/services/search", null, { acl: acl(Perms.admin) });
     const link = await forward(t, undefined);
     const warn = t.mock.fn();
-    using client = new Client(`127.0.0.1:${link.port}`, { logger: { ...logger, warn } });
-    using strict = new Client(`127.0.0.1:${link.port}`, { logger, failFast: true, requireAccess: true });
+    using client = new Client(`127.0.0.1:${link.port}`, { logger: { ...logger, warn }, requireAccess: false });
+    using strict = new Client(`127.0.0.1:${link.port}`, { logger, failFast: true });
     const channels = [dial(t, client), dial(t, strict)];
     const untilResult = (pattern: RegExp) => Promise.all(channels.map(({ untilResult }) => untilResult(pattern)));
     for (const { call } of channels) assert.match(await call(), /UNAVAILABLE.*Quorate unreachable/);

@@ -47,6 +47,9 @@ async def acquire(
     session: Session, contender: Contender | Reader, path: str, timeout: float | None, data: bytes | None
 ) -> Lock:
     """Waits for the lock: see `Session.lock`."""
+    is_shared = not isinstance(contender, Contender)
+    if timeout != 0:
+        session._held_locks.warn_if_blocking(path, is_shared=is_shared)
     try:
         # With a timeout of 0, the contender itself gives up if the lock is not free.
         znode, token = await session.while_alive(contender.acquire(data, can_wait=timeout != 0), timeout or None)
@@ -56,6 +59,7 @@ async def acquire(
     except BaseException:
         session.runtime.spawn(contender.leave())
         raise
+    session._held_locks.add(znode, is_shared=is_shared)
     return Lock(session, contender, znode, token)
 
 
@@ -173,6 +177,7 @@ class Lock(Resource):
         if self._is_released:
             return
         self._is_released = True
+        self._session._held_locks.remove(self.path)
         self._stop_watching()
         self._failure.set_result(QuorateError("NO_NODE", "the lock is released", path=self.path))
         try:

@@ -28,7 +28,7 @@ public final class ClientBuilder {
   private Duration requestTimeout = Settings.REQUEST_TIMEOUT;
   private boolean failFast;
   private boolean allowStaleStart;
-  private boolean requireAccess;
+  private boolean requireAccess = true;
 
   ClientBuilder() {}
 
@@ -123,9 +123,15 @@ public final class ClientBuilder {
   }
 
   /**
-   * Lets the start of a cache or a list of instances fail if you may not read its znode. Otherwise
-   * it starts, and is stale until you may.
+   * Lets a cache or a list of instances start although you may not read its znode. It is stale
+   * until you may.
    */
+  public ClientBuilder waitForAccess() {
+    requireAccess = false;
+    return this;
+  }
+
+  /** Lets such a start fail with {@link NoAuthException}. This is the default. */
   public ClientBuilder requireAccess() {
     requireAccess = true;
     return this;

@@ -38,6 +38,7 @@ public final class Lock implements AutoCloseable {
 
   private final Session session;
   private final Runnable leaveInBackground;
+  private final Runnable removeFromHeldLocks;
   private final String path;
   private final long token;
   private final CompletableFuture<Void> sessionLoss;
@@ -53,9 +54,11 @@ public final class Lock implements AutoCloseable {
       Runnable leaveInBackground,
       String path,
       long token,
+      boolean isShared,
       CompletableFuture<Void> sessionLoss) {
     this.session = session;
     this.leaveInBackground = leaveInBackground;
+    this.removeFromHeldLocks = session.heldLocks().add(path, isShared);
     this.path = path;
     this.token = token;
     this.sessionLoss = sessionLoss;
@@ -125,6 +128,7 @@ public final class Lock implements AutoCloseable {
   }
 
   static Lock acquire(Session session, String path, Limits limits) {
+    session.heldLocks().warnIfBlocking(path, /* isShared= */ false);
     var contender = new Contender(session, path);
     try {
       Created znode = contender.join(limits);
@@ -134,6 +138,7 @@ public final class Lock implements AutoCloseable {
           contender::leaveInBackground,
           znode.path(),
           znode.stat().czxid(),
+          /* isShared= */ false,
           limits.signal());
     } catch (RuntimeException e) {
       contender.leaveInBackground();
@@ -212,6 +217,7 @@ public final class Lock implements AutoCloseable {
       return false;
     }
     isReleased = true;
+    removeFromHeldLocks.run();
     if (deletion != null) {
       deletion.cancel(true);
     }

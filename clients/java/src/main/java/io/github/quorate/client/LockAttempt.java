@@ -68,6 +68,7 @@ final class LockAttempt {
 
   /** Joins the queue, and waits for the lock. */
   Lock take(Limits limits) {
+    session.heldLocks().warnIfBlocking(request.getPath(), isShared());
     request.setKeepPlace(true).setOwnKeepAlives(true);
     Optional<Lock> lock = join(limits);
     id = id.toBuilder().clearAcknowledgedThrough().build();
@@ -77,6 +78,10 @@ final class LockAttempt {
       lock = acquire(limits);
     }
     return lock.get();
+  }
+
+  private boolean isShared() {
+    return request.getMode() == LockMode.LOCK_MODE_READ;
   }
 
   private Optional<Lock> join(Limits limits) {
@@ -96,7 +101,13 @@ final class LockAttempt {
       AcquireResponse held = limits.retry(this::send);
       String znode = held.getCheck().getPath();
       return Optional.of(
-          new Lock(session, this::leaveInBackground, znode, held.getToken(), limits.signal()));
+          new Lock(
+              session,
+              this::leaveInBackground,
+              znode,
+              held.getToken(),
+              isShared(),
+              limits.signal()));
     } catch (QuorateException e) {
       String name = e.failure().name();
       // LOCK_LOST: an earlier call, whose reply was lost, has found the lock held and has left.

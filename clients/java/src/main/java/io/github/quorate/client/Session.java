@@ -40,6 +40,7 @@ public final class Session implements ZnodeOperations, AutoCloseable {
   private final Consumer<Session> onClose;
   private final Listeners<ConnectionState> listeners;
   private final RollCall rollCall = new RollCall();
+  private final HeldLocks heldLocks = new HeldLocks();
   private @Nullable CompletableFuture<Void> closing;
 
   private Session(Calls opener, OpenResponse opened, long openedAt, Consumer<Session> onClose) {
@@ -214,6 +215,10 @@ public final class Session implements ZnodeOperations, AutoCloseable {
 
   Transport transport() {
     return calls.transport();
+  }
+
+  HeldLocks heldLocks() {
+    return heldLocks;
   }
 
   RollCall rollCall() {

@@ -119,6 +119,18 @@ class LocksIT {
   }
 
   @Test
+  void sessionKnowsWhenItWouldWaitForItself() {
+    try (Lock read = session.sharedLock("/own")) {
+      assertFalse(session.heldLocks().blocks("/own", /* isShared= */ true));
+      assertTrue(session.heldLocks().blocks("/own", /* isShared= */ false));
+    }
+    assertFalse(session.heldLocks().blocks("/own", /* isShared= */ false));
+    try (Lock written = session.lock("/own")) {
+      assertTrue(session.heldLocks().blocks("/own", /* isShared= */ true));
+    }
+  }
+
+  @Test
   void readerThatGivesUpLeavesNoZnodeAndItsWaitEndsWithItsSession() throws Exception {
     session.lock("/busy");
     Session waiter = client.openSession(LONG);

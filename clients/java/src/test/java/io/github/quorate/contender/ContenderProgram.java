@@ -52,7 +52,7 @@ public final class ContenderProgram {
       builder.tls(Tls.ca(Path.of(caFile)));
     }
     if (System.getenv("START_OPTIONS") != null) {
-      builder.allowStaleStart().requireAccess();
+      builder.allowStaleStart();
     }
     String warmUpAddress = System.getenv("WARM_UP_ADDRESS");
     if (warmUpAddress != null) {

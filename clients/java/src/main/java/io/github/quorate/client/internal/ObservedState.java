@@ -1,6 +1,8 @@
 package io.github.quorate.client.internal;
 
+import io.github.quorate.client.internal.proto.CommonProto.Consistency;
 import io.github.quorate.client.internal.proto.CommonProto.ReplyHeader;
+import io.github.quorate.client.internal.proto.CommonProto.RequestOptions;
 import io.github.quorate.client.internal.proto.CommonProto.ZxidBound;
 import java.time.Duration;
 import java.util.function.LongSupplier;
@@ -36,6 +38,12 @@ final class ObservedState {
 
   /** Number of times that {@code newest} was given up for the state of other data. */
   private long replacements;
+
+  /**
+   * Whether a write or a linearizable read has succeeded. Until then, {@code newest} may lack an
+   * acknowledged write.
+   */
+  private volatile boolean isSynced;
 
   ObservedState(LongSupplier clock) {
     this.clock = clock;
@@ -96,6 +104,24 @@ final class ObservedState {
   /** Returns the newest state; null before the first reply. */
   synchronized @Nullable ZxidBound newest() {
     return newest;
+  }
+
+  boolean isSynced() {
+    return isSynced;
+  }
+
+  void markSynced() {
+    isSynced = true;
+  }
+
+  /** Makes a read linearizable if it names no consistency or zxid, and the client is not synced. */
+  RequestOptions chooseConsistency(RequestOptions options) {
+    if (isSynced
+        || options.hasMinZxid()
+        || options.getConsistency() != Consistency.CONSISTENCY_UNSPECIFIED) {
+      return options;
+    }
+    return options.toBuilder().setConsistency(Consistency.CONSISTENCY_LINEARIZABLE).build();
   }
 
   /** Returns a mark for {@link #isReplacedSince}. */

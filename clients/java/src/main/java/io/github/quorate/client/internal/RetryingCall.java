@@ -4,6 +4,7 @@ import com.google.protobuf.Message;
 import io.github.quorate.client.Failure;
 import io.github.quorate.client.QuorateException;
 import io.github.quorate.client.Reason;
+import io.github.quorate.client.internal.proto.CommonProto.Consistency;
 import io.github.quorate.client.internal.proto.CommonProto.RequestId;
 import io.github.quorate.client.internal.proto.CommonProto.RequestOptions;
 import java.time.Duration;
@@ -164,7 +165,12 @@ final class RetryingCall<Q extends Message, R, T> extends CompletableFuture<T> {
     }
     await(
         attempt,
-        responses -> onReply(responses, wasInDoubt),
+        responses -> {
+          if (isWrite() || options.getConsistency() == Consistency.CONSISTENCY_LINEARIZABLE) {
+            transport.observed().markSynced();
+          }
+          onReply(responses, wasInDoubt);
+        },
         cause -> {
           if (!(cause instanceof Attempt.Failed failed)) {
             throw new IllegalStateException("an attempt has failed without a reason", cause);
@@ -239,7 +245,7 @@ final class RetryingCall<Q extends Message, R, T> extends CompletableFuture<T> {
   private RequestOptions options() {
     RequestOptions options = calls.options();
     if (rpc.kind() == Rpc.Kind.READ) {
-      return transport.requireNewestState(options);
+      return transport.requireNewestState(transport.observed().chooseConsistency(options));
     }
     if (isInDoubt && !options.hasSession()) {
       long millis = Math.max((SessionClock.system().getAsLong() - began) / 1_000_000, 1);

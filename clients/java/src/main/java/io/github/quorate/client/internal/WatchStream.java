@@ -121,6 +121,12 @@ public final class WatchStream implements AutoCloseable {
     try {
       rpc = new WatchRpc(this, transport, connection);
       WatchCreate.Builder request = state.request(transport.newestState()).toBuilder();
+      if (upkeep.rules().allowsStale()) {
+        // A linearizable start would wait for a quorum.
+        request.getOptionsBuilder().setConsistency(Consistency.CONSISTENCY_SESSION);
+      } else if (!request.hasStartZxid() && !transport.observed().isSynced()) {
+        request.getOptionsBuilder().setConsistency(Consistency.CONSISTENCY_LINEARIZABLE);
+      }
       request.getAccessBuilder().setRequired(upkeep.rules().requiresAccess());
       isLocal = upkeep.rules().allowsStale() && failures > 0;
       if (isLocal) {
