@@ -4,7 +4,7 @@ evaluation_interval: 10m
 
 tests:
   # Disk a has little room. Disk b has more, but not for a day. Disk c shrinks as fast, but is still mostly free. Disk d
-  # is mostly used, and stays so.
+  # is mostly used, and stays so. On disk e, only the archive grows.
   - interval: 5m
     input_series:
       - { series: 'quorate_disk_available_bytes{job="quorate", instance="a"}', values: "90x72" }
@@ -15,6 +15,9 @@ tests:
       - { series: 'quorate_disk_capacity_bytes{job="quorate", instance="c"}', values: "1000x72" }
       - { series: 'quorate_disk_available_bytes{job="quorate", instance="d"}', values: "200x72" }
       - { series: 'quorate_disk_capacity_bytes{job="quorate", instance="d"}', values: "1000x72" }
+      - { series: 'quorate_disk_available_bytes{job="quorate", instance="e"}', values: "450-3x72" }
+      - { series: 'quorate_disk_archive_bytes{job="quorate", instance="e"}', values: "0+3x72" }
+      - { series: 'quorate_disk_capacity_bytes{job="quorate", instance="e"}', values: "1000x72" }
     promql_expr_test:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 10m

@@ -19,9 +19,10 @@ tests:
       - { series: 'quorate_elections_total{job="quorate", instance="a"}', values: "1x80" }
       - { series: 'quorate_elections_total{job="quorate", instance="b"}', values: "1x80" }
       - { series: 'quorate_elections_total{job="quorate", instance="c"}', values: "1x80" }
-      - { series: 'quorate_applied_zxid{job="quorate", instance="a"}', values: "4294967296+1000x80" }
-      - { series: 'quorate_applied_zxid{job="quorate", instance="b"}', values: "4294967296+1000x80" }
-      - { series: 'quorate_applied_zxid{job="quorate", instance="c"}', values: "4294967200+1000x80" }
+      - { series: 'quorate_applied_zxid{job="quorate", instance="a"}', values: "4295087296+60000x80" }
+      - { series: 'quorate_applied_zxid{job="quorate", instance="b"}', values: "4294967296+60000x80" }
+      - { series: 'quorate_applied_zxid{job="quorate", instance="c"}', values: "4294967200+60000x80" }
+      - { series: 'quorate_learner_lag_seconds{job="quorate", instance="a", server="2"}', values: "0 9 0.1x78" }
       - { series: 'quorate_disk_full{job="quorate", instance="a"}', values: "0x80" }
       - { series: 'quorate_unusable_files{job="quorate", instance="a"}', values: "0x80" }
       - { series: 'quorate_auth_file_info{job="quorate", instance="a", hash="0123abcd"}', values: "1x80" }
@@ -33,7 +34,9 @@ tests:
       - series: 'quorate_gateway_requests_total{job="quorate", instance="a", resource="znodes", status="2xx"}'
         values: "0+100x80"
       - series: 'quorate_gateway_requests_total{job="quorate", instance="a", resource="znodes", status="5xx"}'
-        values: "0+1x80"
+        values: "0+12x80"
+      # The others exceed a quota.
+      - { series: 'quorate_gateway_failures_total{job="quorate", instance="a"}', values: "0+1x80" }
     promql_expr_test:
       - { expr: ALERTS, eval_time: 20m }
 
@@ -216,8 +219,7 @@ tests:
   # All problems of the other alerts at the same time, most of them on server b.
   - interval: 15s
     input_series:
-      - { series: 'quorate_applied_zxid{job="quorate", instance="a"}', values: "8589934592+1000x80" }
-      - { series: 'quorate_applied_zxid{job="quorate", instance="b"}', values: "4294967296x80" }
+      - { series: 'quorate_learner_lag_seconds{job="quorate", instance="a", server="2"}', values: "0+15x80" }
       - { series: 'quorate_disk_full{job="quorate", instance="b"}', values: "1x80" }
       - { series: 'quorate_takeover_phase{job="quorate", instance="a"}', values: "1x80" }
       - { series: 'quorate_takeover_lag_seconds{job="quorate", instance="a"}', values: "0+15x80" }
@@ -302,6 +304,7 @@ tests:
         values: "0+50x80"
       - series: 'quorate_gateway_requests_total{job="gw", instance="g", resource="znodes", status="5xx"}'
         values: "0+50x80"
+      - { series: 'quorate_gateway_failures_total{job="gw", instance="g"}', values: "0+50x80" }
       - series: 'quorate_gateway_request_duration_seconds_bucket{job="gw", instance="g", resource="znodes", le="1"}'
         values: "0+50x80"
       - series: 'quorate_gateway_request_duration_seconds_bucket{job="gw", instance="g", resource="znodes", le="5"}'
@@ -364,6 +367,7 @@ tests:
       - { series: 'quorate_token_keys_info{job="quorate", instance="b", hash="new"}', values: "_ _ 1 1 stale" }
       - { series: 'quorate_unlisted_voters{job="quorate", instance="b"}', values: "1x30" }
       - { series: 'quorate_token_expiry_timestamp_seconds{job="quorate", instance="b"}', values: "1213200x30" }
+      - { series: 'quorate_tokens_expiring{job="quorate", instance="b"}', values: "0x12 1x17" }
       - { series: 'quorate_foreign_outsiders{job="quorate", instance="a"}', values: "0x10 2x19" }
     promql_expr_test:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})

@@ -88,11 +88,12 @@ groups:
           runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/trouble.md#causes
 
       - alert: QuorateBehind
-        expr: max by (job) (quorate_applied_zxid) - on (job) group_right () quorate_applied_zxid > 100000
+        # Only the leader can compare the servers at one instant: each is scraped at another.
+        expr: max by (job, server) (quorate_learner_lag_seconds) > 5
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} is more than 100,000 txns behind its ensemble, or in an earlier epoch"
+          summary: "server {{ $labels.server }} of {{ $labels.job }} lags by {{ $value | humanizeDuration }}"
           action: >-
             `quorate members` shows whether the server is synchronizing. If it is not, check the disk and the network of
             the server.
@@ -131,7 +132,7 @@ groups:
           runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/tokens.md#replacing-a-key
 
       - alert: QuorateTokenExpires
-        expr: min by (job) (quorate_token_expiry_timestamp_seconds) - time() < 14 * 86400
+        expr: min by (job) (quorate_token_expiry_timestamp_seconds) - time() and on (job) quorate_tokens_expiring > 0
         labels: { severity: warning }
         annotations:
           summary: "a token that a client of {{ $labels.job }} uses expires in {{ $value | humanizeDuration }}"
@@ -241,13 +242,17 @@ groups:
             systemd unit. Reads continue, and writes resume automatically.
           runbook_url: https://github.com/quorate/quorate/blob/main/docs/operating/trouble.md#a-full-disk
 
+      - record: instance:quorate_disk_available_bytes:with_archive
+        # The archive gives way to everything else, so its space counts as free.
+        expr: quorate_disk_available_bytes + quorate_disk_archive_bytes or quorate_disk_available_bytes + 0
+
       - alert: QuorateDiskFilling
         # Free space rises and falls with each snapshot, so the trend counts only on a disk that is mostly used.
         expr: |
           (
-            quorate_disk_available_bytes / quorate_disk_capacity_bytes < 0.1
-            or quorate_disk_available_bytes / quorate_disk_capacity_bytes < 0.4
-            and predict_linear(quorate_disk_available_bytes[6h], 24 * 3600) < 0
+            instance:quorate_disk_available_bytes:with_archive / quorate_disk_capacity_bytes < 0.1
+            or instance:quorate_disk_available_bytes:with_archive / quorate_disk_capacity_bytes < 0.4
+            and predict_linear(instance:quorate_disk_available_bytes:with_archive[6h], 24 * 3600) < 0
           )
           unless quorate_disk_full == 1
         for: 15m
@@ -473,9 +478,9 @@ groups:
   - name: quorate-gateway
     rules:
       - alert: QuorateGatewayErrors
-        # The resource `other` has the probes and the scrapes. A probe that gets 503 is no failed request of a client.
+        # The resource `other` has the probes and the scrapes.
         expr: |
-          sum by (job, instance) (rate(quorate_gateway_requests_total{resource!="other", status="5xx"}[5m]))
+          sum by (job, instance) (rate(quorate_gateway_failures_total[5m]))
           / sum by (job, instance) (rate(quorate_gateway_requests_total{resource!="other"}[5m])) > 0.05
         for: 2m
         labels: { severity: critical }

@@ -363,7 +363,7 @@ paths:
       parameters:
       - name: consistency
         in: query
-        description: 'Required freshness of the state. Default: `session`.'
+        description: 'Required freshness of the state. Default: `linearizable`, but `session` with `Quorate-Min-Zxid`.'
         required: false
         schema:
           type: string
@@ -482,7 +482,7 @@ paths:
       parameters:
       - name: consistency
         in: query
-        description: 'Required freshness of the state. Default: `session`.'
+        description: 'Required freshness of the state. Default: `linearizable`, but `session` with `Quorate-Min-Zxid`.'
         required: false
         schema:
           type: string
@@ -684,7 +684,7 @@ paths:
         example: 0b6f1d5e-8a2e-4c39-a3f5-0d3b3f8f3c11
       - name: Quorate-In-Doubt-Ms
         in: header
-        description: 'For a retry with an `Idempotency-Key` and without a session: the milliseconds since the first attempt was sent. If the servers may have deleted the result of that attempt, the response is 409 `REQUEST_ID_FORGOTTEN`. Without this header, such a retry counts as a new write.'
+        description: 'For a retry with an `Idempotency-Key` and without a session: the milliseconds since the first attempt was sent. If the servers may have deleted the result of that attempt, the response is 409 `REQUEST_ID_FORGOTTEN`. Without this header, a retry after more than a minute may count as a new write.'
         required: false
         schema:
           type: string
@@ -838,7 +838,7 @@ paths:
         example: stat,data
       - name: consistency
         in: query
-        description: 'Required freshness of the state. Default: `session`.'
+        description: 'Required freshness of the state. Default: `linearizable`, but `session` with `Quorate-Min-Zxid`.'
         required: false
         schema:
           type: string
@@ -1656,8 +1656,8 @@ paths:
       - cluster
       summary: Create a backup.
       description: |-
-        The response is a snapshot file with the whole state as of one zxid, while writes continue. It includes everything
-        that the server behind the gateway had applied when the request arrived. `Quorate-Zxid` has the zxid of the state.
+        The response is a snapshot file with the whole state as of one zxid, while writes continue. By default, it includes
+        every write that was acknowledged before the request. `Quorate-Zxid` has the zxid of the state.
         The file has checksums, so a restore detects damage. It contains all znodes regardless of ACLs, so protect it like
         the servers' own data. The request is for operators. A body that is shorter than `Content-Length` was
         cut off.
@@ -1665,7 +1665,7 @@ paths:
       parameters:
       - name: consistency
         in: query
-        description: 'Required freshness of the state. Default: `session`.'
+        description: 'Required freshness of the state. Default: `linearizable`, but `session` with `Quorate-Min-Zxid`.'
         required: false
         schema:
           type: string
@@ -1953,7 +1953,7 @@ paths:
           minLength: 1
       - name: consistency
         in: query
-        description: 'Required freshness of the state. Default: `session`.'
+        description: 'Required freshness of the state. Default: `linearizable`, but `session` with `Quorate-Min-Zxid`.'
         required: false
         schema:
           type: string
@@ -2401,7 +2401,7 @@ paths:
       parameters:
       - name: consistency
         in: query
-        description: 'Required freshness of the state. Default: `session`.'
+        description: 'Required freshness of the state. Default: `linearizable`, but `session` with `Quorate-Min-Zxid`.'
         required: false
         schema:
           type: string
@@ -2736,7 +2736,7 @@ paths:
         example: 0b6f1d5e-8a2e-4c39-a3f5-0d3b3f8f3c11
       - name: Quorate-In-Doubt-Ms
         in: header
-        description: 'For a retry with an `Idempotency-Key` and without a session: the milliseconds since the first attempt was sent. If the servers may have deleted the result of that attempt, the response is 409 `REQUEST_ID_FORGOTTEN`. Without this header, such a retry counts as a new write.'
+        description: 'For a retry with an `Idempotency-Key` and without a session: the milliseconds since the first attempt was sent. If the servers may have deleted the result of that attempt, the response is 409 `REQUEST_ID_FORGOTTEN`. Without this header, a retry after more than a minute may count as a new write.'
         required: false
         schema:
           type: string
@@ -3097,7 +3097,7 @@ paths:
         example: 0b6f1d5e-8a2e-4c39-a3f5-0d3b3f8f3c11
       - name: Quorate-In-Doubt-Ms
         in: header
-        description: 'For a retry with an `Idempotency-Key` and without a session: the milliseconds since the first attempt was sent. If the servers may have deleted the result of that attempt, the response is 409 `REQUEST_ID_FORGOTTEN`. Without this header, such a retry counts as a new write.'
+        description: 'For a retry with an `Idempotency-Key` and without a session: the milliseconds since the first attempt was sent. If the servers may have deleted the result of that attempt, the response is 409 `REQUEST_ID_FORGOTTEN`. Without this header, a retry after more than a minute may count as a new write.'
         required: false
         schema:
           type: string
@@ -3322,7 +3322,7 @@ paths:
         example: 0b6f1d5e-8a2e-4c39-a3f5-0d3b3f8f3c11
       - name: Quorate-In-Doubt-Ms
         in: header
-        description: 'For a retry with an `Idempotency-Key` and without a session: the milliseconds since the first attempt was sent. If the servers may have deleted the result of that attempt, the response is 409 `REQUEST_ID_FORGOTTEN`. Without this header, such a retry counts as a new write.'
+        description: 'For a retry with an `Idempotency-Key` and without a session: the milliseconds since the first attempt was sent. If the servers may have deleted the result of that attempt, the response is 409 `REQUEST_ID_FORGOTTEN`. Without this header, a retry after more than a minute may count as a new write.'
         required: false
         schema:
           type: string
@@ -3408,7 +3408,7 @@ paths:
       parameters:
       - name: consistency
         in: query
-        description: 'Required freshness of the state. Default: `session`.'
+        description: 'Required freshness of the state. Default: `linearizable`, but `session` with `Quorate-Min-Zxid`.'
         required: false
         schema:
           type: string
@@ -4209,7 +4209,7 @@ paths:
       parameters:
       - name: consistency
         in: query
-        description: 'For reads: required freshness of the state. Default: `session`.'
+        description: 'For reads: required freshness of the state. Default: `linearizable`, but `session` with `Quorate-Min-Zxid`.'
         required: false
         schema:
           type: string
@@ -4252,7 +4252,7 @@ paths:
         example: 0b6f1d5e-8a2e-4c39-a3f5-0d3b3f8f3c11
       - name: Quorate-In-Doubt-Ms
         in: header
-        description: 'For a retry with an `Idempotency-Key` and without a session: the milliseconds since the first attempt was sent. If the servers may have deleted the result of that attempt, the response is 409 `REQUEST_ID_FORGOTTEN`. Without this header, such a retry counts as a new write.'
+        description: 'For a retry with an `Idempotency-Key` and without a session: the milliseconds since the first attempt was sent. If the servers may have deleted the result of that attempt, the response is 409 `REQUEST_ID_FORGOTTEN`. Without this header, a retry after more than a minute may count as a new write.'
         required: false
         schema:
           type: string
@@ -4570,7 +4570,7 @@ paths:
         example: 100
       - name: consistency
         in: query
-        description: 'Required freshness of the state. Default: `session`.'
+        description: 'Required freshness of the state. Default: `linearizable`, but `session` with `Quorate-Min-Zxid`.'
         required: false
         schema:
           type: string
@@ -5172,7 +5172,7 @@ paths:
         example: 10
       - name: consistency
         in: query
-        description: 'Required freshness of the state. Default: `session`.'
+        description: 'Required freshness of the state. Default: `linearizable`, but `session` with `Quorate-Min-Zxid`.'
         required: false
         schema:
           type: string
@@ -5290,7 +5290,7 @@ paths:
       parameters:
       - name: consistency
         in: query
-        description: 'Required freshness of the state. Default: `session`.'
+        description: 'Required freshness of the state. Default: `linearizable`, but `session` with `Quorate-Min-Zxid`.'
         required: false
         schema:
           type: string
@@ -6197,7 +6197,7 @@ paths:
           minLength: 1
       - name: consistency
         in: query
-        description: 'Required freshness of the state. Default: `session`.'
+        description: 'Required freshness of the state. Default: `linearizable`, but `session` with `Quorate-Min-Zxid`.'
         required: false
         schema:
           type: string
@@ -6638,7 +6638,7 @@ paths:
       parameters:
       - name: consistency
         in: query
-        description: 'Required freshness of the state. Default: `session`.'
+        description: 'Required freshness of the state. Default: `linearizable`, but `session` with `Quorate-Min-Zxid`.'
         required: false
         schema:
           type: string
@@ -6987,7 +6987,7 @@ paths:
         example: 0b6f1d5e-8a2e-4c39-a3f5-0d3b3f8f3c11
       - name: Quorate-In-Doubt-Ms
         in: header
-        description: 'For a retry with an `Idempotency-Key` and without a session: the milliseconds since the first attempt was sent. If the servers may have deleted the result of that attempt, the response is 409 `REQUEST_ID_FORGOTTEN`. Without this header, such a retry counts as a new write.'
+        description: 'For a retry with an `Idempotency-Key` and without a session: the milliseconds since the first attempt was sent. If the servers may have deleted the result of that attempt, the response is 409 `REQUEST_ID_FORGOTTEN`. Without this header, a retry after more than a minute may count as a new write.'
         required: false
         schema:
           type: string
@@ -7362,7 +7362,7 @@ paths:
         example: 0b6f1d5e-8a2e-4c39-a3f5-0d3b3f8f3c11
       - name: Quorate-In-Doubt-Ms
         in: header
-        description: 'For a retry with an `Idempotency-Key` and without a session: the milliseconds since the first attempt was sent. If the servers may have deleted the result of that attempt, the response is 409 `REQUEST_ID_FORGOTTEN`. Without this header, such a retry counts as a new write.'
+        description: 'For a retry with an `Idempotency-Key` and without a session: the milliseconds since the first attempt was sent. If the servers may have deleted the result of that attempt, the response is 409 `REQUEST_ID_FORGOTTEN`. Without this header, a retry after more than a minute may count as a new write.'
         required: false
         schema:
           type: string
@@ -7597,7 +7597,7 @@ paths:
         example: 0b6f1d5e-8a2e-4c39-a3f5-0d3b3f8f3c11
       - name: Quorate-In-Doubt-Ms
         in: header
-        description: 'For a retry with an `Idempotency-Key` and without a session: the milliseconds since the first attempt was sent. If the servers may have deleted the result of that attempt, the response is 409 `REQUEST_ID_FORGOTTEN`. Without this header, such a retry counts as a new write.'
+        description: 'For a retry with an `Idempotency-Key` and without a session: the milliseconds since the first attempt was sent. If the servers may have deleted the result of that attempt, the response is 409 `REQUEST_ID_FORGOTTEN`. Without this header, a retry after more than a minute may count as a new write.'
         required: false
         schema:
           type: string
@@ -7683,7 +7683,7 @@ paths:
       parameters:
       - name: consistency
         in: query
-        description: 'Required freshness of the state. Default: `session`.'
+        description: 'Required freshness of the state. Default: `linearizable`, but `session` with `Quorate-Min-Zxid`.'
         required: false
         schema:
           type: string

@@ -123,6 +123,7 @@ struct Instruments {
     durations: [Histogram; Resource::ALL.len()],
     requests_family: Family<RequestLabels, Counter>,
     durations_family: Family<ResourceLabels, Histogram, fn() -> Histogram>,
+    failures: Counter,
     requests_active: Gauge,
     connections_refused: Counter,
     event_streams: Gauge,
@@ -156,6 +157,7 @@ impl Default for Metrics {
                 .map(|resource| durations_family.get_or_create_owned(&ResourceLabels { resource: resource.label() })),
             requests_family,
             durations_family,
+            failures: Counter::default(),
             requests_active: Gauge::default(),
             connections_refused: Counter::default(),
             event_streams: Gauge::default(),
@@ -169,8 +171,13 @@ impl Metrics {
     /// Registers the metrics, with names that begin with `gateway_`.
     pub fn register(&self, registry: &mut Registry) {
         let Instruments { requests_family, durations_family, requests_active, connections_refused, .. } = &*self.0;
-        let Instruments { event_streams, events, resets, .. } = &*self.0;
+        let Instruments { failures, event_streams, events, resets, .. } = &*self.0;
         registry.register("gateway_requests", "HTTP requests answered", requests_family.clone());
+        registry.register(
+            "gateway_failures",
+            "HTTP requests that failed through no fault of the caller",
+            failures.clone(),
+        );
         registry.register(
             "gateway_request_duration_seconds",
             "Time from the header of a request to the header of its response",
@@ -200,6 +207,10 @@ impl Metrics {
         let class = usize::from(status.as_u16() / 100).clamp(1, STATUS_CLASSES.len()) - 1;
         self.0.requests[resource as usize][class].inc();
         self.0.durations[resource as usize].observe(elapsed.as_secs_f64());
+    }
+
+    pub(crate) fn count_failure(&self) {
+        self.0.failures.inc();
     }
 
     pub(crate) fn count_refused_connection(&self) {

@@ -381,6 +381,10 @@ impl InFlightRequest {
                     format: self.problem_format,
                 };
                 problem.render(&context, response);
+                // A probe that gets 503 is no failed request of a client.
+                if problem.is_failure_of_servers() && self.resource != Resource::Other {
+                    self.gateway.config.metrics.count_failure();
+                }
             }
         }
     }

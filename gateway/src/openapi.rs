@@ -291,7 +291,8 @@ const SHARED_PARAMETERS: &[SharedParameter] = &[
         applies_to: |method, path| is_write(method, path),
         description: "For a retry with an `Idempotency-Key` and without a session: the milliseconds since the first \
                       attempt was sent. If the servers may have deleted the result of that attempt, the response is \
-                      409 `REQUEST_ID_FORGOTTEN`. Without this header, such a retry counts as a new write.",
+                      409 `REQUEST_ID_FORGOTTEN`. Without this header, a retry after more than a minute may count as \
+                      a new write.",
         example: "1500",
         pattern: Some("^[0-9]{1,9}$"),
     },

@@ -170,6 +170,12 @@ impl Problem {
         self.0.refuses_caller
     }
 
+    /// Whether the servers are at fault. A caller can cause some statuses of the class 5xx all by itself.
+    pub(crate) fn is_failure_of_servers(&self) -> bool {
+        let is_own = matches!(self.reason(), Some(Reason::QuotaExceeded | Reason::Lagged | Reason::Unimplemented));
+        self.status().is_server_error() && !is_own
+    }
+
     pub(crate) fn status(&self) -> StatusCode {
         StatusCode::from_u16(self.0.kind.status).expect("the table holds valid statuses")
     }

@@ -264,6 +264,7 @@ impl SentData {
 impl SentEnvelope {
     /// Parses the body of a write to the znode at `path`.
     pub(crate) fn parse(body: &[u8], path: &str) -> Result<SentZnode, Problem> {
+        let body = crate::request::body::without_bom(body);
         let envelope: SentEnvelope = serde_json::from_slice(body)
             .map_err(|error| Problem::bad_arguments(format!("the body is not a valid envelope: {error}")))?;
         if envelope.path.as_deref().is_some_and(|named| named != path) {

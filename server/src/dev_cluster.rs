@@ -178,9 +178,10 @@ fn set_up_security(options: &Options) -> anyhow::Result<Option<Security>> {
     if options.secure {
         return Security::set_up(&options.data_dir).map(Some);
     }
-    if Security::is_set_up(&options.data_dir) {
-        print_message("warning: this ensemble has run with --secure; without that, it has neither TLS nor tokens");
-    }
+    anyhow::ensure!(
+        !Security::is_set_up(&options.data_dir),
+        "this ensemble has run with --secure, and would be open without it: add --secure, or choose another --data-dir"
+    );
     Ok(None)
 }
 

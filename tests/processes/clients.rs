@@ -10,6 +10,7 @@ mod contender {
 }
 mod cut_downloads;
 mod fault_scenarios;
+mod first_reads;
 mod program;
 mod reports;
 mod rust_proxies;

@@ -56,7 +56,7 @@ test("a free lock shows how its last holder gave it up", async (t) => {
   const page = await openConsole(t, server.http, "#/tree/locks/deploy");
   await tableRow(page, "Lock /locks/deploy", /Holder/).waitFor();
   await client.send("DELETE", "znodes/locks/deploy/lock-0000000000");
-  await tableRow(page, "Last holders", `or deleted: a request removed the znode of session ${id}`).waitFor();
+  await tableRow(page, "Last holders", `an anonymous caller removed the znode of session ${id}`).waitFor();
 });
 
 test("a silent session stands out, and the filter finds a session by its znodes", async (t) => {

@@ -1,7 +1,7 @@
 // Several znodes at once in the console: create, copy, move, delete, export and import.
 
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 
@@ -240,6 +240,26 @@ test("the command line imports what the console exports", async (t) => {
   await showsValue(page, "top");
   assert.deepEqual(await exportTo("Export", "/all"), { ...moved(original, "/app", "/all"), "/all/a2": "" });
   assert.deepEqual((await client.send("GET", "acls/all/a")).acl, READ_ONLY);
+});
+
+test("an export without a znode that may not be read is marked as partial", async (t) => {
+  const { client, page } = await start(t, "#/tree/app");
+  await client.send("PUT", "acls/app/a", { acl: [{ scheme: "world", id: "anyone", perms: "w" }] });
+  const [download] = await Promise.all([page.waitForEvent("download"), button(page, "Export").click()]);
+  const lines = readFileSync(await download.path(), "utf8").trimEnd();
+  assert.equal(JSON.parse(lines.split("\n").at(-1)).end.partial, true);
+});
+
+test("the kind of a znode is shown", async (t) => {
+  const { client, page } = await start(t, "#/tree/app/c");
+  await client.multi([
+    { op: "create", path: "/app/beat", mode: "ttl", ttl_ms: 600_000 },
+    { op: "create", path: "/app/box", mode: "container" },
+  ]);
+  await row(page, "beat").click();
+  await shows(page, "TTL 10 min");
+  await row(page, "box").click();
+  await shows(page, "Container");
 });
 
 test("an import writes nothing before its preview is confirmed", async (t) => {

@@ -39,7 +39,7 @@ test("a first visitor needs one click for a value, and two for its history", asy
 });
 
 test("the changes of a deleted subtree are grouped by transaction", async (t) => {
-  const server = await Server.start(t);
+  const server = await Server.start(t, { args: ["--record-authors=false"] });
   const client = new Client(server.http);
   await client.put({ "/app/color": "green", "/apple": "" });
   for (let shade = 0; shade < 20; shade++) await client.put({ "/app/color": `blue ${Math.min(shade, 18)}` });
@@ -56,7 +56,7 @@ test("the changes of a deleted subtree are grouped by transaction", async (t) =>
 
   await page.reload();
   await shows(txns.first(), /^2\d{3}-\d\d-\d\d /);
-  await shows(page, /history of this server begins after .*zxid 0x.*Authors are missing/);
+  await shows(page, /history of this server begins after .*zxid 0x.*Some authors are missing/);
   await button(txns.first(), "Show more of this transaction").click();
   await txns.first().getByRole("listitem").nth(204).waitFor();
   await button(page, "Show older changes").click();

@@ -2,7 +2,7 @@
 // QUORATE_GENERATORS names the directories there to test.
 
 import assert from "node:assert/strict";
-import { cpSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer, request } from "node:http";
 import { delimiter, join } from "node:path";
 import { test } from "node:test";
@@ -144,9 +144,18 @@ testClient("oapi-codegen", "the client writes, reads, watches and locks", async 
 });
 
 testClient("ruby", "the client of protoc writes, reads, watches and locks", async (t, exec, cwd) => {
-  const files = readdirSync(repository("proto/quorate/v1")).map((name) => `quorate/v1/${name}`);
-  const plugin = `--plugin=protoc-gen-grpc=${(await exec("sh", "-c", "command -v grpc_ruby_plugin")).trim()}`;
-  mkdirSync(join(cwd, "lib"));
-  await exec("protoc", "-I", repository("proto"), plugin, "--ruby_out=lib", "--grpc_out=lib", ...files);
+  const [, script] = /```sh\n(.*?)```/s.exec(readFileSync(repository("docs/using/generated-clients.md"), "utf8"));
+  symlinkSync(repository("proto"), join(cwd, "proto"));
+  await exec("sh", "-ec", script);
   await exec("ruby", "-Ilib", "program.rb", new URL((await Server.start(t)).grpc).host);
+});
+
+testClient("grpcurl", "the script of the manual describes a method, and calls it", async (t, exec) => {
+  await exec("go", "build", "-mod=mod", "-buildvcs=false", "-o", "venv/bin/grpcurl", "tool");
+  const server = await Server.start(t);
+  const [, script] = /```sh\n(.*?)```/s.exec(readFileSync(repository("docs/reference/grpc.md"), "utf8"));
+  const runScript = () => exec("sh", "-ec", script.replaceAll("127.0.0.1:7181", new URL(server.grpc).host));
+  await assert.rejects(runScript(), /no such znode/);
+  await fetch(`${server.http}/v1/znodes/greeting`, { method: "PUT", body: "hello" });
+  assert.match(await runScript(), /rpc Get .*"aGVsbG8="/s);
 });

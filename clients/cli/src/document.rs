@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 
 use bytes::Bytes;
-use quorate_client::{Event, Stat};
-use quorate_json::{Encoding, Hex, PreviousDocument, StatDocument, ZnodeDocument};
+use quorate_client::{CreateMode, Event, Stat};
+use quorate_json::{Encoding, Hex, Mode, PreviousDocument, StatDocument, ZnodeDocument};
 use serde::Serialize;
 
 /// Formats a 64-bit id.
@@ -43,6 +43,24 @@ pub(crate) struct ZnodeStatDocument<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) created: Option<bool>,
     pub(crate) stat: StatDocument,
+}
+
+/// A document of a znode with its kind: output of `stat` and `tree`.
+#[derive(Debug, Serialize)]
+pub(crate) struct WithKind<D> {
+    #[serde(flatten)]
+    znode: D,
+    /// `None` if it could not be read.
+    mode: Option<Mode>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ttl_ms: Option<u64>,
+}
+
+impl<D> WithKind<D> {
+    pub(crate) fn new(znode: D, mode: Option<CreateMode>) -> WithKind<D> {
+        let (mode, ttl_ms) = mode.map(Mode::split).unzip();
+        WithKind { znode, mode, ttl_ms: ttl_ms.flatten() }
+    }
 }
 
 /// Output of `ls`.

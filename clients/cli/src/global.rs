@@ -82,7 +82,7 @@ pub struct Global {
     #[arg(long, global = true, value_name = "TIME", default_value = "10s", value_parser = duration::parse)]
     pub timeout: Duration,
 
-    /// How new the state has to be that `get`, `ls`, `stat`, `tree`, `export`, `watch` and `backup` show
+    /// How new the state has to be for commands that show znodes, such as `get`, and for `backup`
     #[arg(long, global = true, value_enum, value_name = "LEVEL")]
     pub consistency: Option<Freshness>,
 
@@ -96,9 +96,9 @@ pub struct Global {
 pub enum Freshness {
     /// One server's state, which needs no quorum and may be old
     Local,
-    /// At most 5 s old; the default
+    /// At most 5 s old
     Session,
-    /// With every acknowledged write
+    /// With every acknowledged write; the default
     Linearizable,
 }
 
@@ -147,7 +147,7 @@ impl Global {
     pub(crate) fn build_client(&self, builder: Builder) -> Result<Client, Failure> {
         if self.consistency.is_some() {
             return Err(Failure::Usage(
-                "--consistency is only for get, ls, stat, tree, export, watch and backup".to_owned(),
+                "--consistency is only for commands that show znodes, such as get, and for backup".to_owned(),
             ));
         }
         let builder = self.add_tenant(self.add_token(builder)?);

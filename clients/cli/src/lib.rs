@@ -37,6 +37,7 @@ mod shell;
 mod signals;
 mod state;
 mod text;
+mod znode_kind;
 
 pub use self::acl_entries::is_stored_as;
 pub use self::acl_rewrite::{INTERIM_NOTE, interim_acl};

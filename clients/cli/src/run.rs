@@ -30,7 +30,16 @@ pub async fn run(command: Command, mut global: Global) -> ExitCode {
             watch.may_be_old = global.consistency == Some(Freshness::Local);
             read_with(global, async |client, printer| watch.run(client, printer).await).await
         }
-        command @ (Command::Get(_) | Command::Ls(_) | Command::Stat(_) | Command::Tree(_)) => {
+        command @ (Command::Get(_)
+        | Command::Ls(_)
+        | Command::Stat(_)
+        | Command::Tree(_)
+        | Command::GetAcl(_)
+        | Command::Du(_)
+        | Command::Search(_)
+        | Command::History(_)
+        | Command::ListQuota(_)
+        | Command::GetAllChildrenNumber(_)) => {
             read_with(global, async |client, printer| command.run(client, printer).await).await
         }
         Command::Create(create) => {

@@ -96,7 +96,7 @@ func (Role) EnumDescriptor() ([]byte, []int) {
 type Consistency int32
 
 const (
-	// The same as SESSION.
+	// LINEARIZABLE. But SESSION for a read that has a `min_zxid`, and on a Channel.
 	Consistency_CONSISTENCY_UNSPECIFIED Consistency = 0
 	// The server's present state, of any age. A server also answers while it has no leader, or has just started and not
 	// caught up yet. A server that has started without data treats this as SESSION until it has caught up.

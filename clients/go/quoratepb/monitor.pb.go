@@ -391,8 +391,10 @@ type ServerFigures struct {
 	LastElection *Election `protobuf:"bytes,32,opt,name=last_election,json=lastElection,proto3" json:"last_election,omitempty"`
 	// The time of the oldest state in the history in memory, in milliseconds since 1970; 0 if it has all states.
 	HistorySinceMs *int64 `protobuf:"varint,33,opt,name=history_since_ms,json=historySinceMs,proto3,oneof" json:"history_since_ms,omitempty"`
-	// The same for the log on disk. Absent while the log has no snapshot to start from.
+	// The same for the log on disk. Absent while the log has no snapshot to start from, and without a retention.
 	DiskHistorySinceMs *int64 `protobuf:"varint,34,opt,name=disk_history_since_ms,json=diskHistorySinceMs,proto3,oneof" json:"disk_history_since_ms,omitempty"`
+	// A read of the past has met a damaged file, which hides the states before `disk_history_since_ms`.
+	DiskHistoryDamaged bool `protobuf:"varint,35,opt,name=disk_history_damaged,json=diskHistoryDamaged,proto3" json:"disk_history_damaged,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -663,6 +665,13 @@ func (x *ServerFigures) GetDiskHistorySinceMs() int64 {
 		return *x.DiskHistorySinceMs
 	}
 	return 0
+}
+
+func (x *ServerFigures) GetDiskHistoryDamaged() bool {
+	if x != nil {
+		return x.DiskHistoryDamaged
+	}
+	return false
 }
 
 // An election, which the same leader may have won again, or a handover.
@@ -2563,7 +2572,7 @@ const file_quorate_v1_monitor_proto_rawDesc = "" +
 	"\aAbsence\x12\x1b\n" +
 	"\tserver_id\x18\x01 \x01(\rR\bserverId\x121\n" +
 	"\x06reason\x18\x02 \x01(\x0e2\x19.quorate.v1.AbsenceReasonR\x06reason\x12\x12\n" +
-	"\x04text\x18\x03 \x01(\tR\x04text\"\x8c\r\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\"\xbe\r\n" +
 	"\rServerFigures\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12$\n" +
 	"\x04role\x18\x02 \x01(\x0e2\x10.quorate.v1.RoleR\x04role\x12\x18\n" +
@@ -2605,7 +2614,8 @@ const file_quorate_v1_monitor_proto_rawDesc = "" +
 	"\x0fexpiring_tokens\x18\x1f \x03(\v2\x19.quorate.v1.ExpiringTokenR\x0eexpiringTokens\x129\n" +
 	"\rlast_election\x18  \x01(\v2\x14.quorate.v1.ElectionR\flastElection\x12-\n" +
 	"\x10history_since_ms\x18! \x01(\x03H\x04R\x0ehistorySinceMs\x88\x01\x01\x126\n" +
-	"\x15disk_history_since_ms\x18\" \x01(\x03H\x05R\x12diskHistorySinceMs\x88\x01\x01B\x15\n" +
+	"\x15disk_history_since_ms\x18\" \x01(\x03H\x05R\x12diskHistorySinceMs\x88\x01\x01\x120\n" +
+	"\x14disk_history_damaged\x18# \x01(\bR\x12diskHistoryDamagedB\x15\n" +
 	"\x13_differs_since_zxidB\x0e\n" +
 	"\f_founding_idB\x13\n" +
 	"\x11_files_unrepairedB\x13\n" +

@@ -44,6 +44,6 @@ async fn deposit(session: &Session, account: &str) -> Result<(), Error> {
     tokio::time::sleep(Duration::from_millis(20)).await;
     // The multi writes only if this session still holds the lock, which it can lose while this process is suspended.
     let write = session.multi().add(guard.fence().check()).add(session.set(account, (sum + 10).to_string()));
-    write.await?.into_result()?;
+    write.await?;
     guard.release().await
 }

@@ -25,7 +25,7 @@ async fn main() -> Result<(), Error> {
     // A lock ends with its session. The check lets the write succeed only while the lock is held.
     let session = client.open_session(Duration::from_secs(10)).await?;
     let guard = Lock::new(&session, "/locks/report").acquire().await?;
-    session.multi().add(guard.fence().check()).add(session.create("/config/color", "red")).await?.into_result()?;
+    session.multi().add(guard.fence().check()).add(session.create("/config/color", "red")).await?;
     println!("wrote the color under the lock");
     guard.release().await?;
     session.close().await?;

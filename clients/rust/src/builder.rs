@@ -76,7 +76,7 @@ impl Default for Builder {
             outstanding_max: 1024,
             idempotent_writes: true,
             fail_fast: false,
-            cache_start: StartRules::default(),
+            cache_start: StartRules { allows_stale: false, requires_access: true },
         }
     }
 }
@@ -252,8 +252,15 @@ impl Builder {
         self
     }
 
-    /// Lets the start of a cache or a list of instances fail if you may not read its znode. Default: it starts, and is
-    /// [stale](crate::Health) until you may.
+    /// Lets a cache or a list of instances start although you may not read its znode. It is [stale](crate::Health)
+    /// until you may.
+    #[must_use]
+    pub fn wait_for_access(mut self) -> Builder {
+        self.cache_start.requires_access = false;
+        self
+    }
+
+    /// Lets such a start fail with [`crate::Reason::NoAuth`]. This is the default.
     #[must_use]
     pub fn require_access(mut self) -> Builder {
         self.cache_start.requires_access = true;

@@ -49,4 +49,4 @@ pub use self::tenant::{
     RevokeTokens, TenantCall, UpdateTenant,
 };
 pub use self::tree::{PointInTime, StreamTree, Tree};
-pub use self::write::{Check, Create, Delete, Multi, MultiOperation, SetAcl, SetData};
+pub use self::write::{Check, Create, Delete, Multi, MultiOperation, MultiOutcomes, SetAcl, SetData};

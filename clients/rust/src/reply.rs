@@ -136,7 +136,7 @@ pub struct Synced {
 /// Result of [`crate::Client::multi`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct MultiReply {
-    /// Whether all operations were applied; otherwise none was.
+    /// Whether all operations were applied; otherwise none was. It can be false only with [`crate::Call::outcomes`].
     pub committed: bool,
     /// Results of the operations, in order. If the multi failed, the failed operation has its own error, and the others
     /// have [`crate::Reason::NotApplied`].

@@ -3,6 +3,7 @@
 pub(crate) mod clock;
 mod connection_state;
 mod handle;
+pub(crate) mod held_locks;
 mod queue_bypass;
 mod roll_call;
 pub(crate) mod session_state;

@@ -205,7 +205,11 @@ impl WatchBuilder {
     }
 
     fn into_state(self) -> WatchState {
-        let options = self.client.wire_options(&self.options);
+        // A linearizable start would wait for a quorum.
+        let default = self.rules.allows_stale.then_some(Consistency::Session);
+        let consistency = self.options.consistency.or(self.client.consistency).or(default);
+        let mut options = self.client.wire_options(&CallOptions { consistency, ..self.options });
+        self.client.core.observed.choose_consistency(&mut options);
         let root = self.client.root;
         let path = root.to_server(self.request.path);
         let access =

@@ -2,7 +2,7 @@
 
 import { account, may } from "../account/account.js";
 import { isProblem } from "../api/request.js";
-import { getPermissions, getZnode, readAll } from "../api/znodes.js";
+import { getPermissions, getTree, getZnode, readAll } from "../api/znodes.js";
 import { readable } from "../data/names.js";
 import { isPermanent, isReserved, lineageOf, nameOf, parentOf } from "../data/paths.js";
 import { RecipeCard } from "../screens/recipe-card.js";
@@ -65,6 +65,8 @@ export class ZnodePanel {
   #tabLinks = h.nav({ class: "tabs", "aria-label": "Views of the znode" });
   #body = h.div({ class: "tab" });
   #isLoaded = false;
+  /** @type {Api.TreeNode | undefined} */
+  #kind;
   /** @type {unknown} */
   #problem;
   #permissions = { own: "", parent: "" };
@@ -131,7 +133,17 @@ export class ZnodePanel {
     }
     this.#isLoaded ||= read.status === "fulfilled" || isProblem(read.reason, "NO_AUTH");
     this.#draw();
-    await this.#recipe.update(this.znode?.stat);
+    await Promise.all([this.#recipe.update(this.znode?.stat), this.#readKind()]);
+  }
+
+  /** The stat does not show the kind. The directory of a lock changes its kind with its data. */
+  async #readKind() {
+    const stat = this.znode?.stat;
+    if (!stat || stat.ephemeral_owner || stat.mzxid === this.#kind?.stat.mzxid) return;
+    const [read] = await Promise.allSettled([getTree(this.path, { depth: 0 })]);
+    if (this.#signal.aborted || read.status === "rejected") return;
+    this.#kind = read.value.znodes[0];
+    this.#draw();
   }
 
   #draw() {
@@ -182,6 +194,7 @@ export class ZnodePanel {
     const stat = this.znode?.stat;
     if (!stat) return undefined;
     const owner = stat.ephemeral_owner;
+    const kind = this.#kind?.stat.czxid === stat.czxid ? this.#kind : undefined;
     const session =
       owner && may.listSessions() ? h.a({ href: link("sessions", "/", { filter: owner }) }, owner) : owner;
     return h.p(
@@ -191,6 +204,8 @@ export class ZnodePanel {
       stat.num_children > 0 && h.span(format.count(stat.num_children, "child", "children")),
       stat.mtime_ms > 0 && h.span({ title: format.time(stat.mtime_ms) }, `written ${format.ago(stat.mtime_ms)}`),
       owner && h.span(badge("Ephemeral", "accent"), " of the session ", session),
+      kind?.mode === "container" && badge("Container", "accent"),
+      kind?.ttl_ms && badge(`TTL ${format.duration(kind.ttl_ms)}`, "accent"),
     );
   }
 

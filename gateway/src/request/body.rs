@@ -87,7 +87,8 @@ pub(crate) async fn read_optional_json<T: DeserializeOwned>(
         return Err(Problem::rejection(Rejection::UnsupportedMediaType, detail));
     }
     check_unencoded(headers)?;
-    match serde_json::from_slice(&bytes) {
+    let bytes = without_bom(&bytes);
+    match serde_json::from_slice(bytes) {
         Ok(parsed) => Ok((parsed, permit)),
         // The parser takes the elements of an array for the fields of the object, and blames the first of them.
         Err(_) if bytes.trim_ascii_start().starts_with(b"[") => {
@@ -95,6 +96,11 @@ pub(crate) async fn read_optional_json<T: DeserializeOwned>(
         }
         Err(error) => Err(Problem::bad_arguments(format!("invalid JSON for {content}: {error}"))),
     }
+}
+
+/// Editors and shells on Windows begin a file with a byte order mark, which a parser of JSON may ignore (RFC 8259).
+pub(crate) fn without_bom(json: &[u8]) -> &[u8] {
+    json.strip_prefix("\u{feff}".as_bytes()).unwrap_or(json)
 }
 
 /// Whether `Content-Type` allows reading the body as JSON.
@@ -194,5 +200,7 @@ impl Upload<'_> {
 }
 
 fn too_large(config: &Config) -> Problem {
-    Problem::new(Reason::TooLarge, format!("the body exceeds the limit of {} bytes", config.body_bytes_max))
+    let limit = config.body_bytes_max;
+    let detail = format!("the body exceeds the limit of {limit} bytes. A znode holds at most 1048487 bytes by default");
+    Problem::new(Reason::TooLarge, detail)
 }

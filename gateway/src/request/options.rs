@@ -45,9 +45,12 @@ pub(crate) fn parse_read(
     headers: &HeaderMap,
     consistency: Option<Consistency>,
 ) -> Result<CallOptions, Problem> {
+    let min_zxid = parse_min_zxid(headers)?;
+    // The newest state that this gateway has seen need not include the caller's last write.
+    let default = if min_zxid.is_some() { Consistency::Session } else { Consistency::Linearizable };
     Ok(CallOptions {
-        min_zxid: parse_min_zxid(headers)?,
-        consistency: consistency.map(Into::into),
+        min_zxid,
+        consistency: Some(consistency.unwrap_or(default).into()),
         session: session::read_credential(headers)?,
         ..common_options(config, headers)
     })

@@ -39,7 +39,7 @@ pub(crate) struct ListParameters {
     /// ACL lets the client read it. `data` includes the stat.
     #[param(pattern = "^(stat|data)(,(stat|data))*$", example = "stat,data")]
     pub(super) with: Option<String>,
-    /// Required freshness of the state. Default: `session`.
+    /// Required freshness of the state. Default: `linearizable`, but `session` with `Quorate-Min-Zxid`.
     #[param(inline)]
     pub(super) consistency: Option<Consistency>,
 }

@@ -37,7 +37,7 @@ pub(crate) struct HistoryParameters {
     /// Start of the page: the `next_page_token` of the previous page.
     #[param(min_length = 1)]
     page_token: Option<String>,
-    /// Required freshness of the state. Default: `session`.
+    /// Required freshness of the state. Default: `linearizable`, but `session` with `Quorate-Min-Zxid`.
     #[param(inline)]
     consistency: Option<Consistency>,
     /// Where the history in memory ends, go on with the log on disk. Each such page can take many seconds.

@@ -61,7 +61,7 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
     let PollParameters { wait, from } = query::parse(&parts.uri)?;
     let wait = wait.as_deref().map(parse_wait).transpose()?.or(from.as_ref().map(|_| WAIT_DEFAULT));
     let from = from.as_deref().map(parse_fingerprint).transpose()?;
-    let options = options::parse_read(&gateway.config, &parts.headers, None)?;
+    let options = options::parse_read(&gateway.config, &parts.headers, Some(options::Consistency::Linearizable))?;
     let call = || gateway.client.lock_holders(&*path).options(options.clone()).fail_when_stale();
     let mut states = call().follow();
     let mut state = next_state(&mut states).await?;
@@ -92,7 +92,7 @@ pub(crate) async fn observe(ForCaller(gateway): ForCaller, request: Request) -> 
     let (parts, _) = request.into_parts();
     let path = path::from_url(parts.uri.path(), PREFIX)?;
     let NoParameters {} = query::parse(&parts.uri)?;
-    let options = options::parse_read(&gateway.config, &parts.headers, None)?;
+    let options = options::parse_read(&gateway.config, &parts.headers, Some(options::Consistency::Linearizable))?;
     let mut subscriber = gateway.admit_subscriber(&parts, OBSERVER_PATHS)?;
     let mut states = gateway.client.lock_holders(&*path).options(options).fail_when_stale().follow();
     let first = next_state(&mut states).await?;

@@ -33,7 +33,7 @@ const BODY_FORM: &str = r#"the body has the form {"operations": [{"op": "set", "
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct MultiParameters {
-    /// For reads: required freshness of the state. Default: `session`.
+    /// For reads: required freshness of the state. Default: `linearizable`, but `session` with `Quorate-Min-Zxid`.
     #[param(inline)]
     consistency: Option<Consistency>,
 }
@@ -115,7 +115,7 @@ async fn send_changes(
     requested: &[RequestedOperation],
     preference: Preference,
 ) -> Result<Response, Problem> {
-    let reply = call.send().await?;
+    let reply = call.outcomes().send().await?;
     if !reply.committed {
         return Err(first_problem(reply, requested));
     }

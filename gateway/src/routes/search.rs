@@ -34,7 +34,7 @@ pub(crate) struct SearchParameters {
     /// Maximum number of znodes; `truncated` tells whether there are more. Default: 1,000.
     #[param(minimum = 1, example = 100)]
     limit: Option<u32>,
-    /// Required freshness of the state. Default: `session`.
+    /// Required freshness of the state. Default: `linearizable`, but `session` with `Quorate-Min-Zxid`.
     #[param(inline)]
     consistency: Option<Consistency>,
 }

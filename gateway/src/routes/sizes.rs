@@ -23,7 +23,7 @@ pub(crate) struct SizeParameters {
     /// Maximum number of listed children. Default: 20.
     #[param(minimum = 1, maximum = 1_000, example = 10)]
     limit: Option<u32>,
-    /// Required freshness of the state. Default: `session`.
+    /// Required freshness of the state. Default: `linearizable`, but `session` with `Quorate-Min-Zxid`.
     #[param(inline)]
     consistency: Option<Consistency>,
 }

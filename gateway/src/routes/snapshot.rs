@@ -28,7 +28,7 @@ use crate::response::{Content, Message};
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct SnapshotParameters {
-    /// Required freshness of the state. Default: `session`.
+    /// Required freshness of the state. Default: `linearizable`, but `session` with `Quorate-Min-Zxid`.
     #[param(inline)]
     consistency: Option<Consistency>,
 }
@@ -41,8 +41,8 @@ struct SnapshotFile(Vec<u8>);
 
 /// Create a backup.
 ///
-/// The response is a snapshot file with the whole state as of one zxid, while writes continue. It includes everything
-/// that the server behind the gateway had applied when the request arrived. `Quorate-Zxid` has the zxid of the state.
+/// The response is a snapshot file with the whole state as of one zxid, while writes continue. By default, it includes
+/// every write that was acknowledged before the request. `Quorate-Zxid` has the zxid of the state.
 /// The file has checksums, so a restore detects damage. It contains all znodes regardless of ACLs, so protect it like
 /// the servers' own data. The request is for operators. A body that is shorter than `Content-Length` was
 /// cut off.

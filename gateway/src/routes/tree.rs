@@ -39,7 +39,7 @@ pub(crate) struct TreeParameters {
     /// status is 410 if the server's history does not reach back that far. Default: the present subtree.
     #[param(min_length = 1)]
     at: Option<String>,
-    /// Required freshness of the state. Default: `session`.
+    /// Required freshness of the state. Default: `linearizable`, but `session` with `Quorate-Min-Zxid`.
     #[param(inline)]
     consistency: Option<Consistency>,
     /// If the history in memory does not reach back to `at`, read the log on disk. That can take many seconds.

@@ -270,7 +270,7 @@ pub(crate) async fn get(ForCaller(gateway): ForCaller, request: Request) -> Resu
     let (format, wait) = parameters.format(&parts.headers)?;
     let start_point = StartPoint::parse(&parameters, &parts.headers)?;
     let is_local = parameters.consistency == Some(options::Consistency::Local);
-    let consistency = if is_local { None } else { parameters.consistency };
+    let consistency = if is_local { Some(options::Consistency::Session) } else { parameters.consistency };
     let options = options::parse_read(config, &parts.headers, consistency)?;
     let subscriber = gateway.admit_subscriber(&parts, parameters.path.len())?;
     lent_permits::give_back(&parts);

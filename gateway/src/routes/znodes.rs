@@ -43,7 +43,7 @@ const TTL_MS_MAX: u64 = (1 << 40) - 1;
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct ReadParameters {
-    /// Required freshness of the state. Default: `session`.
+    /// Required freshness of the state. Default: `linearizable`, but `session` with `Quorate-Min-Zxid`.
     #[param(inline)]
     pub(crate) consistency: Option<Consistency>,
 }

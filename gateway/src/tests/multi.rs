@@ -136,7 +136,7 @@ async fn data_can_be_missing_or_any_json_value() {
     let body = r#"{"operations":[{"op":"create","path":"/a"},{"op":"create","path":"/b","data":{"b":1.50, "a":[]}},
         {"op":"set","path":"/c","data":7}]}"#;
     let sent = request("POST", "/v1/multi").header("content-type", "application/json");
-    assert_eq!(send(&gateway(&fake), sent, body).await.status, StatusCode::OK);
+    assert_eq!(send(&gateway(&fake), sent, format!("\u{feff}{body}")).await.status, StatusCode::OK);
     let Some(Operation::Multi(sent)) = fake.take_operations().pop() else { panic!("no multi") };
     let data: Vec<Option<Bytes>> = sent
         .operations

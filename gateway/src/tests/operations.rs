@@ -36,6 +36,17 @@ async fn cluster_status_is_returned() {
 }
 
 #[tokio::test]
+async fn only_faults_of_the_servers_count_as_failures() {
+    use quorate_proto::v1::ErrorReason;
+    for (reason, failures) in [(ErrorReason::QuotaExceeded, 0), (ErrorReason::DiskFull, 1)] {
+        let gateway = gateway(&FakeServer::rejecting(reason));
+        assert_eq!(get(&gateway, "/v1/znodes/a").await.status, 507);
+        let text = String::from_utf8(get(&gateway, "/metrics").await.body.to_vec()).unwrap();
+        assert!(text.contains(&format!("quorate_gateway_failures_total {failures}\n")), "{text}");
+    }
+}
+
+#[tokio::test]
 async fn exposition_replaces_gateway_metrics() {
     let gateway = gateway(&znode_server());
     get(&gateway, "/v1/znodes/a").await;

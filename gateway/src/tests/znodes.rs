@@ -51,7 +51,24 @@ async fn read_returns_data_and_headers() {
     }
     assert!(!response.header("x-request-id").is_empty());
     let Operation::Get(sent) = take_only_operation(&fake) else { panic!("not a get") };
-    assert_eq!((sent.path.as_str(), sent.options), ("/app/a b", None));
+    assert_eq!(sent.path, "/app/a b");
+}
+
+#[tokio::test]
+async fn each_read_is_linearizable_unless_its_caller_names_a_consistency_or_a_zxid() {
+    let fake = znode_server();
+    let gateway = gateway(&fake);
+    let zxid = get(&gateway, "/v1/znodes/a").await.header("quorate-zxid").to_owned();
+    take_only_operation(&fake);
+    for (sent, expected) in [
+        (request("GET", "/v1/znodes/a"), v1::Consistency::Linearizable),
+        (request("GET", "/v1/znodes/a?consistency=session"), v1::Consistency::Session),
+        (request("GET", "/v1/znodes/a").header("quorate-min-zxid", &zxid), v1::Consistency::Session),
+    ] {
+        send(&gateway, sent, "").await;
+        let Operation::Get(sent) = take_only_operation(&fake) else { panic!("not a get") };
+        assert_eq!(sent.options.unwrap().consistency(), expected);
+    }
 }
 
 #[tokio::test]
@@ -283,6 +300,7 @@ async fn envelope_data_is_decoded_before_write() {
     assert_eq!(written(ENVELOPE, r#"{"data":"hü"}"#).await, data("hü".as_bytes()));
     assert_eq!(written(ENVELOPE, r#"{"data":"AP8=","encoding":"base64"}"#).await, data(b"\x00\xff"));
     assert_eq!(written(ENVELOPE, r#"{"data":null}"#).await, None);
+    assert_eq!(written(ENVELOPE, "\u{feff}{\"data\":[1]}").await, data(b"[1]"));
     assert_eq!(written("application/json", r#"{"data":null}"#).await, data(br#"{"data":null}"#));
     assert_eq!(written("application/json", "").await, data(b""));
 }

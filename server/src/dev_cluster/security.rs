@@ -56,8 +56,7 @@ impl Security {
             ("--peer-tls-ca", self.host.ca_certificate()),
             ("--auth", self.host.auth_file()),
         ];
-        let options = files.into_iter().flat_map(|(option, file)| [option.into(), file.into()]);
-        options.chain(["--record-authors".into()]).collect()
+        files.into_iter().flat_map(|(option, file)| [option.into(), file.into()]).collect()
     }
 
     /// Makes a client the operator, with a new token.

@@ -111,6 +111,11 @@ impl Authority {
         self.trusted_names.contains(&certificate.issuer_name)
     }
 
+    /// Whether a new certificate for a host gets less than its lifetime.
+    pub(super) fn ends_soon(&self) -> bool {
+        self.expires < SystemTime::now() + HOST_LIFETIME
+    }
+
     /// Signs a certificate for a host with these names. It ends no later than the CA does.
     pub(super) fn issue(&self, names: &[Host], key: &impl PublicKeyData) -> anyhow::Result<Issued> {
         let expires = self.expires.min(SystemTime::now() + HOST_LIFETIME);

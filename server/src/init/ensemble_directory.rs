@@ -36,6 +36,7 @@ pub(crate) struct EnsembleDirectory(PathBuf);
 pub(crate) struct Renewed {
     pub(super) host: Host,
     pub(super) expires: SystemTime,
+    pub(super) ends_with_ca: bool,
     /// The file that has the old certificate now.
     pub(super) old_file: PathBuf,
 }
@@ -187,7 +188,12 @@ impl EnsembleDirectory {
             };
             new_files::write_public(&staged.certificate(), new.pem)?;
             let replacement = Replacement::new(staged.certificate(), directory.certificate());
-            renewed.push(Renewed { host: host.clone(), expires: new.expires, old_file: replacement.old_file.clone() });
+            renewed.push(Renewed {
+                host: host.clone(),
+                expires: new.expires,
+                ends_with_ca: authority.ends_soon(),
+                old_file: replacement.old_file.clone(),
+            });
             replacements.push(replacement);
         }
         replacement::apply_all(&replacements)?;

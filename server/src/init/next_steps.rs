@@ -282,9 +282,12 @@ start the server. It copies the data of the others:
 
 fn summary_of(renewed: &[Renewed]) -> String {
     let mut summary = String::new();
-    for Renewed { host, expires, old_file } in renewed {
+    for Renewed { host, expires, old_file, .. } in renewed {
         summary += &format!("{host} has a certificate until {}.\n", date_of(*expires));
         summary += &format!("The old one is in {}.\n", old_file.display());
+    }
+    if renewed.iter().any(|renewed| renewed.ends_with_ca) {
+        summary += "The CA ends then, too, so no further renewal helps. Replace the CA before.\n";
     }
     summary
 }

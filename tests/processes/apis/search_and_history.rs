@@ -221,9 +221,7 @@ async fn search_counts_the_subtrees_that_it_could_not_enter() {
         let mut command = quorate_tests::harness::quorate_command();
         let output = command.args(["--server", server.address("grpc"), "search", "needle", path]).output().unwrap();
         let message = String::from_utf8(output.stderr).unwrap();
-        assert!(
-            output.status.success() && message.contains("not searched: 2 subtrees") == (unreadable > 0),
-            "{message}"
-        );
+        assert_eq!(output.status.code(), Some(if unreadable > 0 { 5 } else { 0 }), "{message}");
+        assert_eq!(message.contains("not searched: 2 subtrees"), unreadable > 0, "{message}");
     }
 }

@@ -85,7 +85,8 @@ fn log_has_the_subject_of_a_token_and_not_the_token() {
 
 #[test]
 fn history_says_when_authors_are_off() {
-    let server = Server::start();
+    let arguments = vec![format!("{SETTING}=false")];
+    let server = Server::start_with(ServerOptions { arguments, ..ServerOptions::default() });
     let it = Terminal::of(&server);
     it.ok("create /a");
     assert!(!check(it.run("history /a"), 0, "`record_authors`").contains("author"));

@@ -104,12 +104,16 @@ fn changed_exports_are_read_or_explained() {
     let server = Server::start();
     let dir = tempfile::tempdir().unwrap();
     let import = |file: &[u8]| Cli::of(&server).run_with(&["import", "-n", "-"], file);
-    let exports = exports(&json!({"path": "/a/b", "ttl_ms": 1000}));
+    for export in exports(&json!({"path": "/a/b", "ttl_ms": 1000})) {
+        let refused = import(&export);
+        assert!(refused.code != 0 && refused.stderr.contains("/a/b: ttl_ms is only for the modes"), "{refused:?}");
+    }
+    let exports = exports(&json!({"path": "/a/b", "mode": "ttl", "ttl_ms": 1000}));
     for export in &exports {
         let mut packed = Vec::new();
         flate2::read::GzEncoder::new(&export[..], flate2::Compression::fast()).read_to_end(&mut packed).unwrap();
         let read = import(&packed);
-        assert!(read.code == 0 && read.stderr.contains("/a/b will not expire"), "{read:?}");
+        assert_eq!(read.code, 0, "{read:?}");
         assert_eq!(import(&packed[..packed.len() - 6]).code, 1);
     }
     assert!(import(b"\x28\xb5\x2f\xfd..").stderr.contains("zstdcat"));

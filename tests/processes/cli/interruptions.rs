@@ -73,7 +73,8 @@ impl Stage {
     fn start() -> Stage {
         let arguments = vec!["--zookeeper-super-digest".to_owned(), digest("super")];
         let server = Server::start_with(ServerOptions { arguments, ..ServerOptions::default() });
-        let root = Client::builder().addresses([server.address("grpc")]).password("super", "test").build();
+        let root =
+            Client::builder().addresses([server.address("grpc")]).password("super", "test").wait_for_access().build();
         let dir = tempfile::tempdir().unwrap();
         ["me", "new", "stranger", "super"]
             .iter()

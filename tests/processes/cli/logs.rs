@@ -22,12 +22,12 @@ fn log_of_a_running_server_is_printed() {
     // The first 59 columns have the zxid, the time and the session.
     let mut changes: Vec<&str> = all.lines().map(|line| line[59..].trim_start()).collect();
     // The first txn of an ensemble sets its timeline id, a random number.
-    assert!(changes.remove(1).starts_with("txn    name-timeline "), "{all}");
+    assert!(changes.remove(1).starts_with("txn    by server: name-timeline "), "{all}");
     let expected = [
         "marker epoch 1",
-        "txn    create /app null; create /app/config 2 bytes",
-        "txn    set /app/config version 1, 3 bytes",
-        "txn    create /apple null",
+        "txn    by anonymous: create /app null; create /app/config 2 bytes",
+        "txn    by anonymous: set /app/config version 1, 3 bytes",
+        "txn    by anonymous: create /apple null",
     ];
     assert_eq!(changes, expected, "{all}");
 

@@ -75,7 +75,7 @@ fn changes_are_read_from_files_pipes_and_a_shell() {
     let output = cli.run_with(&["shell"], shell);
     assert_eq!(output.code, 2, "{output:?}");
     assert!(output.stdout.starts_with("create /here\ncreate /stays\ncZxid"), "{output:?}");
-    assert!(output.stdout.ends_with("numChildren = 0\n/here\n"), "{output:?}");
+    assert!(output.stdout.ends_with("mode = ephemeral\n/here\n"), "{output:?}");
     assert!(
         output
             .stderr

@@ -91,6 +91,9 @@ async fn members_come_from_the_leader_if_any_given_server_reaches_it() {
     let refused = alone.run(&backup);
     assert_eq!((refused.code, refused.stderr.contains("--consistency local")), (6, true), "{refused:?}");
     assert!(alone.run_ok(&[&backup[..], &["--consistency", "local"]].concat()).contains("verified"));
+    for read in ["getAcl /", "du /", "search x /", "history /", "getAllChildrenNumber /"] {
+        alone.run_ok(&read.split(' ').chain(["--consistency", "local"]).collect::<Vec<_>>());
+    }
     let cli = Cli::at(&[cut_off, leader].map(|id| ensemble.server(id).address("grpc")).join(","));
     for _ in 0..8 {
         assert_ne!(cli.json(&["members"])["told_by_id"], cut_off);

@@ -30,7 +30,7 @@ impl Shop {
     fn start_with(options: &str) -> Shop {
         let files = AuthFiles::create();
         let mut arguments = files.server_arguments();
-        arguments.extend(options.split_whitespace().chain(["--record-authors"]).map(str::to_owned));
+        arguments.extend(options.split_whitespace().map(str::to_owned));
         let server = Server::start_with(ServerOptions { arguments, ..ServerOptions::default() });
         let operator = Terminal::with_token(&server, &files, "olga --scope cluster:admin,cluster:read,super");
         let ann = Terminal::with_token(&server, &files, "ann --tenant shop");

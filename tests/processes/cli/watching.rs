@@ -107,7 +107,7 @@ fn get_stat_and_ls_can_wait_for_the_next_change() {
         (get.next_line(), ls.next_line(), ls.next_line()),
         ("1".to_owned(), "app".to_owned(), "zookeeper".to_owned())
     );
-    let stat_lines: Vec<String> = (0..11).map(|_| stat.next_line()).collect();
+    let stat_lines: Vec<String> = (0..12).map(|_| stat.next_line()).collect();
     assert!(stat_lines[6] == "dataVersion = 0", "{stat_lines:?}");
     // The watch starts at the zxid of the printed state, so it misses no change.
     let changed = cli.json(&["set", "/app", "2"])["stat"]["mzxid"].as_str().unwrap().to_owned();

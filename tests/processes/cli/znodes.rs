@@ -29,7 +29,7 @@ fn get_prints_data_as_bytes_base64_hex_and_json() {
     let with_stat = cli.run_ok(&["get", "-s", "/app/config/port"]);
     let (data, stat) = with_stat.split_once('\n').unwrap();
     assert_eq!(data, "8080");
-    assert_eq!(stat, cli.run_ok(&["stat", "/app/config/port"]));
+    assert_eq!(format!("{stat}mode = persistent\n"), cli.run_ok(&["stat", "/app/config/port"]));
     assert!(stat.starts_with("cZxid = 0x1") && stat.contains("\ndataVersion = 0\n"), "{stat}");
 
     let text = cli.json(&["get", "/app/config/port"]);

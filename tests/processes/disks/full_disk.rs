@@ -60,6 +60,8 @@ async fn strict_full_disk_refuses_writes_and_serves_reads_until_space_is_freed()
     // The space of deleted znodes is free once the server has written a snapshot.
     let remaining = delete_until_writable(&rest, written).await;
     check_znodes(&rest, remaining).await;
+    let events = rest.get("/v1/cluster/events").await.unwrap().json().to_string();
+    assert!(events.contains("writes_stopped") && events.contains("writes_resumed"), "{events}");
     let written = write_until_full(&rest, remaining).await;
 
     // A server also starts with a full disk, and serves reads.

@@ -251,7 +251,7 @@ async fn damage_snapshots_on_full_disk(configuration: &Configuration) -> (Server
     purge_log(&client).await;
     server.stop();
     // Nothing is left that the server could delete to make room for a snapshot.
-    run("cd DATA_DIR; rm -f gen-*/reserve.tmp $(ls gen-*/*.qsnap | head -n -1)", &data_dir);
+    run("cd DATA_DIR; rm -f gen-*/archive-* gen-*/reserve.tmp $(ls gen-*/snap-*.qsnap | head -n -1)", &data_dir);
     run("cat /dev/zero > DATA_DIR/ballast || truncate --size=-1M DATA_DIR/ballast", &data_dir);
     server.restart();
     run("printf damage | dd of=$(ls DATA_DIR/gen-*/*.qsnap) bs=1 seek=5000 conv=notrunc", &data_dir);

@@ -222,7 +222,11 @@ async fn waiter_that_gives_up_frees_no_lock() {
     guard.release().await.unwrap();
     let listed = run(&server, &["events", "--path", "/lock"]);
     let [_, released, _] = listed.lines().collect::<Vec<_>>()[..] else { panic!("{listed}") };
-    assert!(released.ends_with(&format!("a request removed the znode of session {:#x}", holder.id())), "{listed}");
+    assert!(
+        released
+            .ends_with(&format!("a request by an anonymous caller removed the znode of session {:#x}", holder.id())),
+        "{listed}"
+    );
     assert!(run(&server, &["events", "--session", &waiter_id]).contains("by its owner. It waited for the lock /lock"));
 }
 
@@ -297,7 +301,10 @@ async fn only_those_with_a_permit_hold_a_lock_with_a_limit() {
     holder.messages();
     let listed = run(&server, &["events", "--path", "/slots"]);
     assert!(
-        listed.contains(&format!("to get one, ended: a request removed the znode of session {:#x}", held.id)),
+        listed.contains(&format!(
+            "to get one, ended: a request by an anonymous caller removed the znode of session {:#x}",
+            held.id
+        )),
         "{listed}"
     );
 }

@@ -13,6 +13,9 @@ use crate::security::auth_files::AuthFiles;
 /// This metric exists only with TLS. The tests in `tls` check it.
 const CERTIFICATE_EXPIRY: &str = "quorate_certificate_expiry_timestamp_seconds";
 
+/// Only the leader has this metric.
+const LEARNER_LAG: &str = "quorate_learner_lag_seconds";
+
 /// Names of metrics, with the names of their labels.
 type Metrics = BTreeMap<String, BTreeSet<String>>;
 
@@ -87,13 +90,19 @@ async fn dashboard_and_alerts_use_existing_metrics() {
     assert!(rest.get("/v1/znodes/counted").await.unwrap().status.is_success());
     let gateway_metrics = exposed_metrics(&rest, &[]).await;
     let tenant_metrics = metrics_with_tenant().await;
+    let leader_metrics = wait::until("the lags at the leader", async || {
+        let metrics = exposed_metrics(&ensemble.server(ensemble.leader().await).rest(), &[]).await;
+        metrics.contains_key(LEARNER_LAG).then_some(metrics)
+    })
+    .await;
     for id in ensemble.ids() {
         let server_metrics = exposed_metrics(&ensemble.server(id).rest(), &[]).await;
         for (name, labels) in used.iter().flatten().filter(|(name, _)| name != CERTIFICATE_EXPIRY) {
             let expected_sources = match name {
                 name if name.starts_with("quorate_tenant_") => vec![&tenant_metrics],
+                name if name == LEARNER_LAG => vec![&leader_metrics],
                 // Only that server has an auth file.
-                name if name == "quorate_unusable_files" || name.starts_with("quorate_token_") => vec![&tenant_metrics],
+                name if name == "quorate_unusable_files" || name.starts_with("quorate_token") => vec![&tenant_metrics],
                 // A separate gateway has the same metrics as the gateway in a server.
                 name if name.starts_with("quorate_gateway_") => vec![&server_metrics, &gateway_metrics],
                 _ => vec![&server_metrics],

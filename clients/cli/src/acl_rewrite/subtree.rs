@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use quorate_client::{Acl, Client, Error, MultiReply, Perms, Reason, Stat, TreeNode};
+use quorate_client::{Acl, Client, Error, Perms, Reason, Stat, TreeNode};
 
 use crate::concurrent_requests::IN_FLIGHT_MAX;
 use crate::exposure::parent_of;
@@ -87,7 +87,7 @@ impl Subtree {
 pub(crate) async fn borders_among(client: &Client, unreadable: &BTreeSet<String>) -> BTreeSet<String> {
     let probes = unreadable.iter().map(|path| async move {
         let reply = client.multi().add(client.delete(path)).add(client.check(path)).await;
-        let error = reply.and_then(MultiReply::into_result).err()?;
+        let error = reply.err()?;
         let is_top = error.reason() == Reason::NoAuth
             && [" ADMIN", "a token for the tenant"].iter().any(|end| error.message().ends_with(end));
         (is_top || error.reason() == Reason::BadArguments).then(|| path.clone())

@@ -198,7 +198,7 @@ async fn delete_in_batches(
         while !paths.is_empty() {
             let rest = paths.len().saturating_sub(batch);
             let multi = paths[rest..].iter().rev().fold(client.multi(), |multi, path| multi.add(client.delete(path)));
-            let reply = match multi.await {
+            let reply = match multi.outcomes().await {
                 Err(error) if exceeds_one_txn(&error) && batch > 1 => {
                     batch /= 2;
                     continue;

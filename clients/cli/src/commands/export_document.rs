@@ -13,7 +13,6 @@ use serde_json::{Map, Value};
 use super::export_keys;
 use super::import::counters::Counters;
 use crate::document::{data_text, hex};
-use crate::report::print_message;
 use crate::text::{count_of, shorten};
 
 /// Version of the export format.
@@ -166,12 +165,7 @@ impl ImportedZnode {
             return Err(format!("`{path}` is not a path: a path begins with `/`"));
         }
         let with_path = |error: Error| format!("{path}: {}", error.message());
-        let ttl_ms = if attributes.mode == Mode::Ttl { attributes.ttl_ms } else { None };
-        if ttl_ms != attributes.ttl_ms {
-            let path = crate::escape_line(&path);
-            print_message(format_args!(r#"warning: {path} will not expire: `ttl_ms` needs "mode": "ttl""#));
-        }
-        let mode = attributes.mode.with_ttl(ttl_ms).map_err(with_path)?;
+        let mode = attributes.mode.with_ttl(attributes.ttl_ms).map_err(with_path)?;
         if mode.is_sequential() {
             return Err(format!("{path}: the mode of an exported znode is persistent, ephemeral, container or ttl"));
         }

@@ -22,8 +22,7 @@ Examples:
   quorate history /app/color -n 1 --output json
 
 Servers keep the newest changes of all znodes in memory: `history_bytes`.
-With --since they read older ones from disk: `log_retention`. They name the
-author of each transaction if their setting `record_authors` is on.
+With --since they read older ones from disk, by default for three days.
 `quorate undo` takes a transaction back.";
 
 const SEARCH_FURTHER: &str = "to search its log for earlier ones, add --since with an age such as 1d";
@@ -172,5 +171,5 @@ pub(super) fn txn_fields(zxid: u64, time_ms: Option<i64>, author: Option<&Author
 }
 
 pub(super) fn note_missing_authors() {
-    print_message("authors are missing: to record them, turn `record_authors` on at all servers");
+    print_message("some authors are missing: the servers had the setting `record_authors` off");
 }

@@ -161,7 +161,7 @@ impl Changes {
             };
             multi = change.add_to(multi, client).map_err(with_number)?;
         }
-        let mut reply = multi.await?;
+        let mut reply = multi.outcomes().await?;
         let failed = reply.first_failure().map(|index| (index, reply.results.swap_remove(index)));
         if let Some((index, Err(error))) = failed {
             return Err(Failure::Change { number: index + 1, total: requested.len(), error });

@@ -1,10 +1,11 @@
 //! The command `put`.
 
 use std::io::{self, IsTerminal as _};
+use std::time::Duration;
 
 use bytes::Bytes;
 use clap::Args;
-use quorate_client::{Client, Error, Reason, Stat};
+use quorate_client::{Client, CreateMode, Error, Reason, Stat};
 use quorate_json::StatDocument;
 
 use crate::document::ZnodeStatDocument;
@@ -12,6 +13,7 @@ use crate::exit::Failure;
 use crate::input::DataInput;
 use crate::printer::Printer;
 use crate::report::print_message;
+use crate::{duration, znode_kind};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -19,9 +21,9 @@ Examples:
   quorate put /app/cert < cert.pem     without DATA, reads standard input
   quorate put /app/note ''             with empty data
   quorate put /app/flags -- -verbose   with data that begins with a hyphen
+  quorate put /up/a ok --ttl 30s       a heartbeat: creates or renews
 
-For a write with a condition, use `set`. For a znode with an ACL or a time to
-live, use `create`.";
+For a write with a condition, use `set`. For a znode with an ACL, use `create`.";
 
 #[derive(Args, Debug)]
 pub struct Put {
@@ -30,6 +32,10 @@ pub struct Put {
 
     #[command(flatten)]
     data: DataInput,
+
+    /// Create or renew a znode that is deleted after this time without children and changes: 500ms, 10s or 2m
+    #[arg(short, long, value_name = "TIME", value_parser = duration::parse_with_unit)]
+    ttl: Option<Duration>,
 }
 
 struct Written {
@@ -55,7 +61,10 @@ impl Put {
                 "there is no DATA, and standard input is empty; for empty data: {line}"
             )));
         }
-        let Written { is_created, stat } = write(client, &self.path, data).await?;
+        let Written { is_created, stat } = match self.ttl {
+            Some(ttl) => renew(client, &self.path, data, CreateMode::Ttl(ttl)).await?,
+            None => write(client, &self.path, data).await?,
+        };
         if printer.is_json() {
             let stat = StatDocument::from(&stat);
             printer.json(&ZnodeStatDocument { path: &self.path, created: Some(is_created), stat })?;
@@ -76,6 +85,31 @@ async fn write(client: &Client, path: &str, data: Option<Bytes>) -> Result<Writt
         Err(error) if is_refused(&error, Reason::NodeExists) => upsert(client, path, data).await,
         Err(error) => Err(error),
     }
+}
+
+/// Writes a znode of this kind only. It can expire, or be created by others, between any two calls.
+async fn renew(client: &Client, path: &str, data: Option<Bytes>, mode: CreateMode) -> Result<Written, Error> {
+    loop {
+        match client.create(path, data.clone()).mode(mode).parents().await {
+            Err(error) if is_refused(&error, Reason::NodeExists) => {}
+            created => return created.map(|created| Written { is_created: true, stat: created.stat }),
+        }
+        match set_if_of_kind(client, path, data.clone(), mode).await {
+            Err(error) if is_refused(&error, Reason::NoNode) || is_refused(&error, Reason::BadVersion) => {}
+            written => return written,
+        }
+    }
+}
+
+async fn set_if_of_kind(client: &Client, path: &str, data: Option<Bytes>, mode: CreateMode) -> Result<Written, Error> {
+    let present = znode_kind::read(client, path).await?;
+    if present.mode != mode {
+        let [present, wanted] = [present.mode, mode].map(znode_kind::describe);
+        let message = format!("{path} has the mode {present}, not {wanted}: a mode cannot change, so delete it first");
+        return Err(Error::new(Reason::BadArguments, message));
+    }
+    let updated = client.set(path, data).mzxid(present.stat.mzxid).await?;
+    Ok(Written { is_created: false, stat: updated.stat })
 }
 
 async fn upsert(client: &Client, path: &str, data: Option<Bytes>) -> Result<Written, Error> {

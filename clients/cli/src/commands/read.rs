@@ -8,11 +8,11 @@ use quorate_client::{Client, Error, Reason, WatchEvent, WatchKind};
 use quorate_json::StatDocument;
 
 use crate::commands::watch;
-use crate::document::{ZnodeStatDocument, znode_document};
+use crate::document::{WithKind, ZnodeStatDocument, znode_document};
 use crate::exit::Failure;
 use crate::printer::Printer;
 use crate::report::print_message;
-use crate::text;
+use crate::{text, znode_kind};
 
 pub(crate) const GET_EXAMPLES: &str = "\
 Examples:
@@ -123,10 +123,15 @@ impl Stat {
         let Some(stat) = existence.stat else {
             return Err(Error::new(Reason::NoNode, format!("{}: there is no such znode", self.path)).into());
         };
+        // This takes a stream, which may be refused although the stat was not.
+        let node = znode_kind::read(client, &self.path).await.ok();
+        let mode = node.filter(|node| node.stat.czxid == stat.czxid).map(|node| node.mode);
         if printer.is_json() {
-            printer.json(&ZnodeStatDocument { path: &self.path, created: None, stat: StatDocument::from(&stat) })?;
+            let znode = ZnodeStatDocument { path: &self.path, created: None, stat: StatDocument::from(&stat) };
+            printer.json(&WithKind::new(znode, mode))?;
         } else {
             printer.bytes(text::stat_block(&stat).as_bytes())?;
+            printer.line(&format!("mode = {}", mode.map_or_else(|| "unknown".to_owned(), znode_kind::describe)))?;
         }
         Ok(existence.zxid)
     }

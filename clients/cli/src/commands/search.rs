@@ -2,7 +2,7 @@
 
 use clap::{Args, ValueEnum};
 use futures_util::TryStreamExt as _;
-use quorate_client::Client;
+use quorate_client::{Client, Error, Reason};
 use quorate_json::MatchDocument;
 
 use crate::exit::Failure;
@@ -70,10 +70,11 @@ impl Search {
             print_message(format_args!("quorate: more znodes match: raise --limit above {} to see them", self.limit));
         } else if matches.unreadable() > 0 {
             let subtrees = count_of(matches.unreadable(), "subtree");
-            print_message(format_args!(
-                "quorate: not searched: {subtrees} whose top you may not read. If you may read a znode further down, \
-                 search from its path"
-            ));
+            let message = format!(
+                "not searched: {subtrees} whose top you may not read. If you may read a znode further down, search \
+                 from its path"
+            );
+            return Err(Error::new(Reason::NoAuth, message).into());
         } else if !has_found && printer.is_terminal() {
             print_message(format_args!("no znode at or below {} contains {:?}", self.path, self.text));
         }

@@ -2,16 +2,16 @@
 
 use clap::Args;
 use futures_util::StreamExt as _;
-use quorate_client::{Client, TreeNode};
+use quorate_client::{Client, CreateMode, TreeNode};
 use quorate_json::StatDocument;
 
-use crate::document::{ZnodeStatDocument, znode_document};
+use crate::document::{WithKind, ZnodeStatDocument, znode_document};
 use crate::exit::Failure;
 use crate::hidden_znodes::HiddenZnodes;
 use crate::past::Past;
 use crate::printer::Printer;
 use crate::report::print_message;
-use crate::text;
+use crate::{text, znode_kind};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -84,15 +84,17 @@ impl Tree {
 
     fn print_json(&self, node: &TreeNode, printer: &mut Printer) -> Result<(), Failure> {
         if self.data {
-            return printer.json(&znode_document(&node.path, node.data.as_ref(), &node.stat));
+            return printer
+                .json(&WithKind::new(znode_document(&node.path, node.data.as_ref(), &node.stat), Some(node.mode)));
         }
-        printer.json(&ZnodeStatDocument { path: &node.path, created: None, stat: StatDocument::from(&node.stat) })
+        let znode = ZnodeStatDocument { path: &node.path, created: None, stat: StatDocument::from(&node.stat) };
+        printer.json(&WithKind::new(znode, Some(node.mode)))
     }
 
     fn label(&self, name: &str, node: &TreeNode) -> String {
         let mut label = name.to_owned();
-        if node.stat.is_ephemeral() {
-            label.push_str(" (ephemeral)");
+        if node.mode != CreateMode::Persistent {
+            label = format!("{label} ({})", znode_kind::describe(node.mode));
         }
         if !self.data {
             return label;

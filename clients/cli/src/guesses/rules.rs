@@ -145,7 +145,7 @@ pub(super) const OPTIONS: &[OptionRule] = &[
     option(&["delete"], &["-rf", "-fr", "-Rf"], "deleteall", ASKS),
     option(&["delete", "deleteall"], &["-f", "--force"], "", ""),
     option(&["put", "set"], &["--lease", "-session", "-acquire"], "register --help", SESSIONS),
-    option(&["put", "set"], &["--ttl"], "create --help", "`create` gives a new znode a time to live"),
+    option(&["set"], &["--ttl"], "put --help", "`put --ttl` creates or renews a znode with a time to live"),
     option(
         &["put"],
         &["-cas", "-modify-index"],

@@ -17,6 +17,9 @@ pub(super) fn parse_address(address: &str) -> Result<(&str, Option<bool>), Strin
     if host_and_port.rsplit_once(':').is_none_or(|(host, port)| host.is_empty() || port.parse::<u16>().is_err()) {
         return Err(format!("{address} is not an address: write host:port, for example 127.0.0.1:7181"));
     }
+    if host_and_port.matches(':').count() > 1 && !host_and_port.starts_with('[') {
+        return Err(format!("{address}: write an IPv6 address in brackets, for example [::1]:7181"));
+    }
     Ok((host_and_port, is_encrypted))
 }
 

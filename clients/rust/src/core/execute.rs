@@ -100,9 +100,14 @@ impl Client {
         let has_own_request_id = options.request_id.is_some();
         self.root.add_to_request(&mut operation);
         let needs_request_id = is_write && !has_own_request_id && options.session.is_none();
+        let mut syncs = is_write;
         let (request_id, is_repeatable) = match operation::options_mut(&mut operation) {
             Some(slot) => {
                 *slot = self.wire_options(options);
+                if !is_write {
+                    self.core.observed.choose_consistency(slot);
+                    syncs = slot.as_ref().is_some_and(|sent| sent.consistency() == v1::Consistency::Linearizable);
+                }
                 let new_guard =
                     if self.core.has_independent_calls { RequestIdGuard::with_spares } else { RequestIdGuard::new };
                 let request_id = if needs_request_id { self.request_ids().map(new_guard) } else { None };
@@ -119,6 +124,9 @@ impl Client {
         let request = Request { operation, is_write, is_repeatable, deadline, began, request_id };
         self.retry(request).map(move |outcome| match outcome {
             Ok(mut response) => {
+                if syncs {
+                    self.core.observed.mark_synced();
+                }
                 self.root.remove_from_reply(&mut response.reply);
                 Ok(response)
             }

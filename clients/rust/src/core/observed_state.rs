@@ -1,12 +1,17 @@
 //! `ObservedState`: the newest state that a reply has shown to this client. Reads from other servers require at least
 //! that state, so they never go back in time.
+//!
+//! A new client has seen nothing, and its server may lack a write that another process has just made. So its reads are
+//! linearizable until it is *synced*: until a write or a linearizable read of its own has succeeded.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use quorate_proto::v1;
 use quorate_sync::Mutex;
 use tokio::time::Instant;
 
+use crate::dispatch::operation::raise_min_zxid;
 use crate::{Header, Timeline, ZxidBound};
 
 /// Maximum time for which servers that are behind still send the previous timeline after a restore of a backup. If the
@@ -15,7 +20,10 @@ use crate::{Header, Timeline, ZxidBound};
 const OLD_TIMELINE_MAX: Duration = Duration::from_secs(6);
 
 #[derive(Debug, Default)]
-pub(crate) struct ObservedState(Mutex<State>);
+pub(crate) struct ObservedState {
+    state: Mutex<State>,
+    is_synced: AtomicBool,
+}
 
 #[derive(Debug, Default)]
 struct State {
@@ -30,7 +38,7 @@ struct State {
 impl ObservedState {
     /// Records the header of a reply or of an error.
     pub(crate) fn record(&self, header: Header, timeline: Option<Timeline>) {
-        let state = &mut *self.0.lock();
+        let state = &mut *self.state.lock();
         // The header of an error does not describe the server.
         if header.server_id != 0 {
             state.last_header = Some((header, timeline));
@@ -64,13 +72,35 @@ impl ObservedState {
         }
     }
 
+    /// Call this after the header of the reply was recorded.
+    pub(crate) fn mark_synced(&self) {
+        self.is_synced.store(true, Ordering::Release);
+    }
+
+    /// Makes a read linearizable if it names neither a consistency nor a zxid, and this client is not synced.
+    pub(crate) fn choose_consistency(&self, options: &mut Option<v1::RequestOptions>) {
+        if self.is_synced.load(Ordering::Acquire) {
+            return;
+        }
+        let options = options.get_or_insert_default();
+        if options.consistency() == v1::Consistency::Unspecified && options.min_zxid.is_none() {
+            options.set_consistency(v1::Consistency::Linearizable);
+        }
+    }
+
+    /// Completes the options of a read that has a stream of its own.
+    pub(crate) fn require(&self, options: &mut Option<v1::RequestOptions>) {
+        self.choose_consistency(options);
+        raise_min_zxid(options, self.min_zxid());
+    }
+
     pub(crate) fn last_header(&self) -> Option<Header> {
-        self.0.lock().last_header.map(|(header, _)| header)
+        self.state.lock().last_header.map(|(header, _)| header)
     }
 
     /// Timeline of the last reply.
     pub(crate) fn timeline(&self) -> Option<Timeline> {
-        self.0.lock().last_header.and_then(|(_, timeline)| timeline)
+        self.state.lock().last_header.and_then(|(_, timeline)| timeline)
     }
 
     /// Returns the `min_zxid` of a read on a new stream. It is needed even if the connection has returned this zxid: a
@@ -81,17 +111,17 @@ impl ObservedState {
 
     /// Whether replies have another timeline than the newest state, which is not yet given up.
     pub(crate) fn may_be_replaced(&self) -> bool {
-        self.0.lock().replaced_since.is_some()
+        self.state.lock().replaced_since.is_some()
     }
 
     /// Returns the newest state if its zxid is above `zxid`.
     pub(crate) fn newer_than(&self, zxid: u64) -> Option<v1::ZxidBound> {
-        self.0.lock().newest.filter(|newest| newest.zxid > zxid).map(ZxidBound::to_wire)
+        self.state.lock().newest.filter(|newest| newest.zxid > zxid).map(ZxidBound::to_wire)
     }
 
     /// Id of the ensemble; `None` before the first reply.
     pub(crate) fn cluster_id(&self) -> Option<u64> {
-        self.0.lock().newest.map(|newest| newest.cluster_id)
+        self.state.lock().newest.map(|newest| newest.cluster_id)
     }
 }
 

@@ -29,6 +29,10 @@ impl<O> Call<O> {
         Call { client: client.clone(), operation, options: CallOptions::default() }
     }
 
+    pub(super) fn map<P>(self, convert: impl FnOnce(O) -> P) -> Call<P> {
+        Call { client: self.client, operation: convert(self.operation), options: self.options }
+    }
+
     /// Sets all options.
     pub fn options(mut self, options: CallOptions) -> Call<O> {
         self.options = options;
@@ -75,10 +79,11 @@ impl<O: Operation> Call<O> {
         let operation = self.operation.into_wire();
         let is_write = operation::method(&operation).is_write();
         let response = self.client.execute(operation, self.options).await?;
-        O::from_wire(response.reply, response.zxid).ok_or_else(|| {
+        let output = O::from_wire(response.reply, response.zxid).ok_or_else(|| {
             let error = Error::unexpected_reply();
             if is_write { error.of_sent_write() } else { error }
-        })
+        })?;
+        O::accept(output)
     }
 }
 

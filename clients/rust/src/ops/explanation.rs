@@ -4,7 +4,6 @@ use quorate_proto::v1;
 
 use super::rpc::{Rpc, RpcOperation};
 use crate::Client;
-use crate::dispatch::operation::raise_min_zxid;
 
 impl Client {
     /// Has a server try each action at a path without changing anything, and say why it is allowed or not. Needs no
@@ -33,7 +32,7 @@ impl RpcOperation for ExplainAccess {
     type Output = v1::ExplainAccessResponse;
 
     fn into_request(mut self, client: &Client) -> Self::Request {
-        raise_min_zxid(&mut self.0.options, client.core.observed.min_zxid());
+        client.core.observed.require(&mut self.0.options);
         self.0
     }
 

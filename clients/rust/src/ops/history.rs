@@ -8,7 +8,6 @@ use quorate_proto::v1::stream_changes_request::Since;
 
 use super::rpc::{Rpc, RpcOperation};
 use super::streamed::{Batch, LogProgress, OnProgress, Streamed};
-use crate::dispatch::operation::raise_min_zxid;
 use crate::{Author, CallOptions, Client, Error, Event, PointInTime, ZnodeKind};
 
 impl Client {
@@ -24,7 +23,8 @@ impl Client {
     /// ```
     pub fn history(&self, path: impl Into<String>) -> Rpc<ListChanges> {
         let path = self.root.to_server(path.into());
-        let request = v1::ListChangesRequest { path, ..Default::default() };
+        let options = self.wire_options(&CallOptions::default());
+        let request = v1::ListChangesRequest { path, options, ..Default::default() };
         Rpc::new(self, ListChanges { request, needed: NeededChanges::All })
     }
 }
@@ -168,7 +168,7 @@ impl RpcOperation for ListChanges {
     type Output = History;
 
     fn into_request(mut self, client: &Client) -> Self::Request {
-        raise_min_zxid(&mut self.request.options, client.core.observed.min_zxid());
+        client.core.observed.require(&mut self.request.options);
         self.request
     }
 

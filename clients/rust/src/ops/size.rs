@@ -3,7 +3,6 @@
 use quorate_proto::v1;
 
 use super::rpc::{Rpc, RpcOperation};
-use crate::dispatch::operation::raise_min_zxid;
 use crate::{CallOptions, Client};
 
 /// How many times the usual time limit a measurement gets. Ten million znodes take seconds on an idle server, and a
@@ -16,7 +15,8 @@ impl Client {
     pub fn size(&self, path: impl Into<String>) -> Rpc<GetSize> {
         let path = self.root.to_server(path.into());
         let timeout = self.core.request_timeout.saturating_mul(TIMEOUT_FACTOR);
-        Rpc::new(self, GetSize(v1::GetSizeRequest { path, ..Default::default() })).timeout(timeout)
+        let options = self.wire_options(&CallOptions::default());
+        Rpc::new(self, GetSize(v1::GetSizeRequest { path, options, ..Default::default() })).timeout(timeout)
     }
 }
 
@@ -89,7 +89,7 @@ impl RpcOperation for GetSize {
     type Output = SubtreeSize;
 
     fn into_request(mut self, client: &Client) -> Self::Request {
-        raise_min_zxid(&mut self.0.options, client.core.observed.min_zxid());
+        client.core.observed.require(&mut self.0.options);
         self.0
     }
 

@@ -17,7 +17,6 @@ use crate::connection::authorized_transport::AuthorizedTransport;
 use crate::connection::responses::Responses;
 use crate::connection::{Connection, Unrepeatable};
 use crate::core::Core;
-use crate::dispatch::operation::raise_min_zxid;
 use crate::reply::header::Header;
 use crate::{CallOptions, Client, Error, Reason};
 
@@ -121,7 +120,7 @@ async fn open(
     timeout: Duration,
 ) -> Result<(Arc<Connection>, v1::SnapshotHead, Mutex<Responses<v1::SnapshotResponse>>), Error> {
     let deadline = core.deadline(Some(timeout));
-    raise_min_zxid(&mut request.options, core.observed.min_zxid());
+    core.observed.require(&mut request.options);
     let start = |transport: AuthorizedTransport| {
         let call = transport.open(None, stream::iter([request.clone()]));
         async move {

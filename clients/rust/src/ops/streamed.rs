@@ -15,7 +15,6 @@ use tokio::time::timeout_at;
 use crate::connection::authorized_transport::AuthorizedTransport;
 use crate::connection::responses::Responses;
 use crate::connection::{Connection, Unrepeatable};
-use crate::dispatch::operation::raise_min_zxid;
 use crate::{CallOptions, Client, Error, Reason};
 
 /// A message of the stream.
@@ -86,7 +85,7 @@ impl<B: Batch> Streamed<B> {
     ) -> Result<Streamed<B>, Error> {
         let core = &client.core;
         let deadline = core.deadline(timeout);
-        raise_min_zxid(&mut wire_options, core.observed.min_zxid());
+        core.observed.require(&mut wire_options);
         let start = |transport: AuthorizedTransport| {
             let call = transport.open(None, stream::iter([request(wire_options.clone())]));
             async move {

@@ -6,7 +6,7 @@ use super::call::Call;
 use super::wire::Wire;
 use crate::dispatch::operation::{WireOperation, WireReply};
 use crate::reply::{self, Created, Deleted, MultiReply, Updated};
-use crate::{Acl, Client, CreateMode, Data};
+use crate::{Acl, Client, CreateMode, Data, Error};
 
 impl Client {
     /// Creates a znode.
@@ -34,7 +34,7 @@ impl Client {
 
     /// Makes up to 4,096 changes in one txn: all or none. Later operations see the changes of earlier ones.
     ///
-    /// The call succeeds even if an operation fails. [`MultiReply::into_result`] then returns the error.
+    /// If an operation fails, the call fails with its error. [`Call::outcomes`] tells you which operation that was.
     /// ```no_run
     /// # async fn example(client: quorate_client::Client) -> Result<(), quorate_client::Error> {
     /// client
@@ -42,8 +42,7 @@ impl Client {
     ///     .add(client.check("/lock").not_exists())
     ///     .add(client.create("/new", "data"))
     ///     .add(client.delete("/old").version(3))
-    ///     .await?
-    ///     .into_result()?;
+    ///     .await?;
     /// # Ok(())
     /// # }
     /// ```
@@ -274,6 +273,35 @@ impl Wire for Multi {
     fn from_wire(reply: WireReply, zxid: u64) -> Option<MultiReply> {
         let WireReply::Multi(reply) = reply else { return None };
         Some(reply::multi(reply, zxid))
+    }
+
+    fn accept(mut reply: MultiReply) -> Result<MultiReply, Error> {
+        match reply.first_failure() {
+            Some(index) => reply.results.swap_remove(index).map(|_| reply),
+            None => Ok(reply),
+        }
+    }
+}
+
+/// Operation of [`Call::outcomes`].
+#[derive(Clone, Debug)]
+pub struct MultiOutcomes(Multi);
+
+impl Call<Multi> {
+    /// Lets the call succeed even if an operation fails, so that you can look at the outcome of each.
+    pub fn outcomes(self) -> Call<MultiOutcomes> {
+        self.map(MultiOutcomes)
+    }
+}
+
+impl Wire for MultiOutcomes {
+    type Output = MultiReply;
+    fn into_wire(self) -> WireOperation {
+        self.0.into_wire()
+    }
+
+    fn from_wire(reply: WireReply, zxid: u64) -> Option<MultiReply> {
+        Multi::from_wire(reply, zxid)
     }
 }
 

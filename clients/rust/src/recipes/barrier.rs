@@ -3,7 +3,7 @@
 use super::changes::wait_until_gone;
 use super::names::Guid;
 use super::retry::{Retry, retry, retry_unless_applied};
-use crate::{Client, Data, Error, MultiReply, Reason};
+use crate::{Client, Data, Error, Reason};
 
 /// A barrier that blocks clients while its znode exists (Curator's `DistributedBarrier`, kazoo's `Barrier`). It belongs
 /// to no session: it stays up until a client lifts it.
@@ -80,7 +80,7 @@ impl Barrier {
         }
         let marker = format!("{}-{}", self.path, Guid::new(0).as_str());
         let multi = self.client.multi().add(self.client.create(&marker, Data::null())).add(self.client.delete(&marker));
-        retry(|| multi.clone().send()).await.and_then(MultiReply::into_result).map(|_| ()).map_err(|_| refusal)
+        retry(|| multi.clone().send()).await.map(|_| ()).map_err(|_| refusal)
     }
 
     /// Waits while the barrier is up.

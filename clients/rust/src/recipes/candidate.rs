@@ -64,7 +64,7 @@ impl Candidate {
                 let guard = Lock::new(&session, &self.path).data(self.data.clone()).acquire().await?;
                 let Err(failure) = guard.run(lead(guard.fence())).await? else { return Ok(None) };
                 // A fenced write can learn of the loss before the guard does.
-                guard.run(self.client.multi().add(guard.fence().check()).send()).await??.into_result()?;
+                guard.run(self.client.multi().add(guard.fence().check()).send()).await??;
                 Ok::<_, Error>(Some(failure))
             };
             match term.await {

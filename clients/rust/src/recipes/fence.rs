@@ -37,7 +37,7 @@ impl Fence {
     /// ```no_run
     /// # async fn example(session: quorate_client::Session, guard: quorate_client::recipes::Guard)
     /// # -> Result<(), quorate_client::Error> {
-    /// session.multi().add(guard.fence().check()).add(session.set("/guarded", "mine")).await?.into_result()?;
+    /// session.multi().add(guard.fence().check()).add(session.set("/guarded", "mine")).await?;
     /// # Ok(())
     /// # }
     /// ```

@@ -11,6 +11,7 @@ use super::fence::Fence;
 use super::retry::{Retry, retry_without_route};
 use super::wait_queue::{Contender, QueueEntry};
 use crate::session::SessionHandle;
+use crate::session::held_locks::HeldLock;
 use crate::{Error, Reason};
 
 /// Time after which a guard begins to watch its znode. Many are released sooner, and need no watch.
@@ -40,6 +41,8 @@ pub struct Guard {
     failure: watch::Receiver<Option<Error>>,
     /// Notified when the owner waits for the loss.
     interest: Arc<Notify>,
+    /// `None` for a permit or a latch.
+    held_lock: Option<HeldLock>,
 }
 
 impl Guard {
@@ -47,7 +50,7 @@ impl Guard {
         let session = contender.queue.session.clone();
         let path = entry.path.clone();
         let (sender, failure) = watch::channel(None);
-        let guard = Guard { contender, entry, failure, interest: Arc::default() };
+        let guard = Guard { contender, entry, failure, interest: Arc::default(), held_lock: None };
         let interest = Arc::clone(&guard.interest);
         tokio::spawn(async move {
             tokio::select! {
@@ -55,6 +58,14 @@ impl Guard {
                 () = watch_znode(&session, &path, &interest, &sender) => {}
             }
         });
+        guard
+    }
+
+    /// Returns the guard of a lock.
+    pub(super) fn of_lock(contender: Contender, entry: QueueEntry, is_shared: bool) -> Guard {
+        let held_lock = contender.queue.session.held_locks.add(&contender.queue.directory, is_shared);
+        let mut guard = Guard::new(contender, entry);
+        guard.held_lock = Some(held_lock);
         guard
     }
 

@@ -52,9 +52,10 @@ impl Lock {
     /// # Errors
     /// See [`Error`]. Fails when the session is lost.
     pub async fn acquire(&self) -> Result<Guard, Error> {
+        self.queue.warn_if_held(false);
         let (contender, entry) = Contender::join(&self.queue, ContenderKind::Lock, &self.data).await?;
         contender.wait_for_turn(|before| before.last()).await?;
-        Ok(Guard::new(contender, entry))
+        Ok(Guard::of_lock(contender, entry, false))
     }
 
     /// Acquires the lock if no other session holds it or waits for it.
@@ -63,7 +64,7 @@ impl Lock {
     /// See [`Error`].
     pub async fn try_acquire(&self) -> Result<Option<Guard>, Error> {
         let (contender, entry) = Contender::join(&self.queue, ContenderKind::Lock, &self.data).await?;
-        Ok(contender.leave_if_blocked(|before| before.last()).await?.map(|holder| Guard::new(holder, entry)))
+        Ok(contender.leave_if_blocked(|before| before.last()).await?.map(|holder| Guard::of_lock(holder, entry, false)))
     }
 
     /// Lists the holder and the waiting contenders, in their order.

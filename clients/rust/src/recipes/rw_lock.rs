@@ -52,9 +52,10 @@ impl RwLock {
     /// # Errors
     /// See [`Error`]. Fails when the session is lost.
     pub async fn read(&self) -> Result<Guard, Error> {
+        self.queue.warn_if_held(true);
         let (contender, entry) = Contender::join(&self.queue, ContenderKind::Read, &self.data).await?;
         contender.wait_for_turn(last_writer).await?;
-        Ok(Guard::new(contender, entry))
+        Ok(Guard::of_lock(contender, entry, true))
     }
 
     /// Acquires a read lock if no writer holds the lock or waits for it.
@@ -63,7 +64,7 @@ impl RwLock {
     /// See [`Error`].
     pub async fn try_read(&self) -> Result<Option<Guard>, Error> {
         let (contender, entry) = Contender::join(&self.queue, ContenderKind::Read, &self.data).await?;
-        Ok(contender.leave_if_blocked(last_writer).await?.map(|holder| Guard::new(holder, entry)))
+        Ok(contender.leave_if_blocked(last_writer).await?.map(|holder| Guard::of_lock(holder, entry, true)))
     }
 
     /// Waits for the write lock, behind all earlier contenders. Dropping the future leaves the queue.
@@ -71,9 +72,10 @@ impl RwLock {
     /// # Errors
     /// See [`Error`]. Fails when the session is lost.
     pub async fn write(&self) -> Result<Guard, Error> {
+        self.queue.warn_if_held(false);
         let (contender, entry) = Contender::join(&self.queue, ContenderKind::Write, &self.data).await?;
         contender.wait_for_turn(|before| before.last()).await?;
-        Ok(Guard::new(contender, entry))
+        Ok(Guard::of_lock(contender, entry, false))
     }
 
     /// Lists the holders and the waiting contenders, in their order.

@@ -44,6 +44,10 @@ impl WaitQueue {
         WaitQueue { session: session.handle(), directory: directory.into() }
     }
 
+    pub(super) fn warn_if_held(&self, is_shared: bool) {
+        self.session.held_locks.warn_if_blocking(&self.directory, is_shared);
+    }
+
     /// Lists contenders in their order: at least the one at `path`, and the nearest one that blocks it.
     async fn names_up_to(&self, path: &str) -> Result<Vec<ContenderName>, Error> {
         let own = path.rsplit('/').next().unwrap_or(path);

@@ -8,6 +8,7 @@ use tokio::time::Instant;
 
 use crate::dispatch::SessionChannel;
 use crate::session::clock::{self, sleep_until};
+use crate::session::held_locks::HeldLocks;
 use crate::session::roll_call::RollCall;
 use crate::session::silence::Silence;
 use crate::{Client, Error, Reason, SessionState};
@@ -18,6 +19,7 @@ pub(crate) struct SessionHandle {
     pub(crate) client: Client,
     pub(crate) session_id: u64,
     pub(crate) roll_call: Arc<RollCall>,
+    pub(crate) held_locks: Arc<HeldLocks>,
     pub(super) state: watch::Receiver<SessionState>,
     /// The session is alive at least until this time, unless its owner closes it.
     pub(super) alive_until: watch::Receiver<Instant>,
@@ -33,6 +35,7 @@ impl SessionHandle {
             client,
             session_id: session_channel.credential.session_id,
             roll_call: Arc::default(),
+            held_locks: Arc::default(),
             state,
             alive_until,
             silence: Arc::clone(&session_channel.silence),

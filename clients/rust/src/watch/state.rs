@@ -139,10 +139,13 @@ impl WatchState {
     ) -> v1::WatchCreate {
         let mut request = v1::WatchCreate { watch_id, ..self.request.clone() };
         let mut bound = if self.is_local { None } else { min_zxid };
-        if self.is_local {
-            request.options.get_or_insert_default().set_consistency(v1::Consistency::Local);
-        }
         if let Phase::Live(position) = self.phase {
+            // The position says what the server has to have, so its leader need not be asked again.
+            if let Some(options) = &mut request.options
+                && options.consistency() == v1::Consistency::Linearizable
+            {
+                options.set_consistency(v1::Consistency::Session);
+            }
             request.start_zxid = Some(position.zxid);
             request.start_index = (position.index != u32::MAX).then_some(position.index);
             request.send_initial = false;
@@ -154,6 +157,9 @@ impl WatchState {
                 cluster_id,
                 zxid: position.zxid.max(min_zxid.map_or(0, |bound| bound.zxid)),
             });
+        }
+        if self.is_local {
+            request.options.get_or_insert_default().set_consistency(v1::Consistency::Local);
         }
         if let Some(bound) = bound {
             let required = &mut request.options.get_or_insert_default().min_zxid;

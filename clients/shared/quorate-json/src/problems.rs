@@ -96,6 +96,7 @@ impl Ensemble {
         problems.extend(self.figures().filter_map(|(id, figures)| self.of_disk(id, &figures.storage?)));
         problems.extend(self.figures().filter_map(|(id, figures)| of_state(id, figures)));
         problems.extend(self.figures().filter_map(|(id, figures)| of_damaged_txn(id, figures)));
+        problems.extend(self.figures().filter_map(|(id, figures)| of_damaged_history(id, figures)));
         problems.extend(self.of_incarnations());
         problems.extend(self.figures().filter_map(|(id, figures)| of_failed_joins(id, figures)));
         if lacks_servers {
@@ -313,6 +314,14 @@ fn of_damage(id: u32, figures: &ServerFigures) -> Option<ClusterProblem> {
         count_of(count, "file")
     );
     (count > 0).then(|| problem(Warning, id, page, text))
+}
+
+fn of_damaged_history(id: u32, figures: &ServerFigures) -> Option<ClusterProblem> {
+    let text = format!(
+        "server {id} has a damaged file in its log for undo, so only other servers can read the changes before it: its \
+         log names the file. Check the disk with `dmesg` and `smartctl`"
+    );
+    figures.disk_history_damaged.then(|| problem(Warning, id, "operating/disks.md#keep-the-log-for-undo", text))
 }
 
 fn of_damaged_txn(id: u32, figures: &ServerFigures) -> Option<ClusterProblem> {
@@ -548,6 +557,7 @@ mod tests {
         check(|all| figures(all, 2).repairs = 2, Warning, Some(2), "a wrong state 2 times");
         check(|all| figures(all, 2).files_unrepaired = Some(true), Critical, Some(2), "not repaired yet");
         check(|all| figures(all, 2).damaged_txn_zxid = Some(26), Warning, Some(2), "txn 0x1a damaged");
+        check(|all| figures(all, 2).disk_history_damaged = true, Warning, Some(2), "log for undo");
         check(|all| figures(all, 2).failed_joins = Some(Default::default()), Warning, Some(2), "cannot join");
         fn pool(wait_ms: u64, age_ms: u64) -> Option<proto::PoolFigures> {
             let closings = vec![proto::PoolClosing { age_ms, ..Default::default() }];

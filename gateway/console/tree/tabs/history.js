@@ -206,6 +206,6 @@ function limits(last, shown) {
   const start = last?.since_time && [format.time(Date.parse(last.since_time)), ", "];
   const place = last?.may_continue_on_disk ? " in the server's memory" : " of this server";
   const reach = ["The ", history, `${place} begins after `, start, "zxid ", h.code(last?.since_zxid), "."];
-  const authors = [" Authors are missing: the servers record them only with the setting ", setting, "."];
+  const authors = [" Some authors are missing: the servers had the setting ", setting, " off."];
   return h.p({ class: "muted limits" }, reach, shown.some((change) => !change.author) && authors);
 }

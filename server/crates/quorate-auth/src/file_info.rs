@@ -1,7 +1,7 @@
 //! `AuthFileInfo`: the metrics by which alerts find servers with different auth files or keys, and expiring tokens.
 
 use std::fmt;
-use std::time::UNIX_EPOCH;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
@@ -33,7 +33,13 @@ impl Collector for AuthFileInfo {
         let help = "Identifies the issuers of tokens, and those of their keys that are in files";
         info.encode(encoder.encode_descriptor("token_keys", help, None, info.metric_type())?)?;
 
-        let Some(first) = self.0.tokens_in_use().into_iter().next() else { return Ok(()) };
+        let in_use = self.0.tokens_in_use();
+        let expiring =
+            ConstGauge::new(in_use.iter().filter(|token| token.expires_soon(SystemTime::now())).count() as u64);
+        let help = "Long-lived tokens in use that are due to be replaced";
+        expiring.encode(encoder.encode_descriptor("tokens_expiring", help, None, expiring.metric_type())?)?;
+
+        let Some(first) = in_use.first() else { return Ok(()) };
         let expiry = ConstGauge::new(first.expires.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs());
         let help = "Earliest expiry of the long-lived tokens in use, in seconds since the Unix epoch";
         expiry.encode(encoder.encode_descriptor("token_expiry_timestamp_seconds", help, None, expiry.metric_type())?)

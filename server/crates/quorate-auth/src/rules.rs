@@ -221,12 +221,15 @@ impl Rules {
         if scopes.contains(Scopes::SUPER) {
             token.identities.extend(Caller::server().identities);
         }
-        if token.expires > UNIX_EPOCH + Duration::from_secs(token.issued_s) + SHORT_LIFETIME_MAX {
+        let lifetime =
+            token.expires.duration_since(UNIX_EPOCH + Duration::from_secs(token.issued_s)).unwrap_or_default();
+        if lifetime > SHORT_LIFETIME_MAX {
             let tenant = match &token.rights.tenants[..] {
                 [only] => Some(only.clone()),
                 _ => None,
             };
-            let described = LongLivedToken { subject: token.subject().to_owned(), tenant, expires: token.expires };
+            let described =
+                LongLivedToken { subject: token.subject().to_owned(), tenant, expires: token.expires, lifetime };
             token.usage = Some(self.long_lived.usage_of(described));
         }
         Ok(Entry { token: Arc::new(token), issuer, keys })

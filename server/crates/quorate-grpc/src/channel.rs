@@ -24,7 +24,7 @@ use quorate_runtime::published::Published;
 use quorate_runtime::telemetry::slow::LoggedOp;
 use quorate_runtime::telemetry::span::Span;
 use quorate_runtime::telemetry::stage_times::StageTimes;
-use quorate_types::{Code, LocalOp, Reply, Response, Tag, TenantName, WatchId, Zxid};
+use quorate_types::{Code, Consistency, LocalOp, Reply, Response, Tag, TenantName, WatchId, Zxid};
 
 use super::codec::LIST_ELEMENTS_MAX;
 use super::convert::{self, ParsedRequest, Refusal, ReplyContext};
@@ -89,7 +89,7 @@ enum PendingOperation {
 impl Channel {
     pub(super) fn new(call: Call, order: Order, handles: &Handles) -> Channel {
         // The session of a Channel comes from its first message, not from the metadata.
-        let call = Call { session: None, ..call };
+        let call = Call { session: None, consistency: Consistency::Session, ..call };
         Channel {
             call,
             order,

@@ -22,7 +22,7 @@ use quorate_runtime::telemetry::metrics::Metrics;
 use quorate_runtime::telemetry::metrics::callers::Proof;
 use quorate_sync::Mutex;
 use quorate_tree::describe_grant;
-use quorate_types::{Caller, Code, Error, Identity, Origin, Scopes, TenantName};
+use quorate_types::{Caller, Code, Error, Identity, Origin, Scopes, TenantName, TokenEnd};
 use tonic::Status;
 
 use super::api::api_name;
@@ -84,6 +84,14 @@ pub(super) enum CredentialError {
 }
 
 impl CredentialError {
+    pub(super) fn token_end(&self) -> Option<TokenEnd> {
+        match self {
+            CredentialError::Token(TokenError::Expired) => Some(TokenEnd::Expired),
+            CredentialError::Token(TokenError::Revoked(_)) => Some(TokenEnd::Revoked),
+            _ => None,
+        }
+    }
+
     pub(super) fn to_error(&self) -> Error {
         let code = match self {
             CredentialError::Token(refused) => refused.code(),

@@ -332,6 +332,9 @@ impl<H: StreamHandler> Exchange<H> {
             && let Some(credentials) = &mut self.credentials
             && let Some(cause) = credentials.final_cause(is_idle)
         {
+            if let Some(end) = cause.token_end() {
+                self.receiver.set_token_end(end);
+            }
             self.end = Some(Err(error::credentials_ended(cause, self.handler.pending_idempotency())));
         }
     }

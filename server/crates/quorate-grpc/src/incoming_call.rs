@@ -10,7 +10,7 @@ use quorate_proto::v1;
 use quorate_replica::Order;
 use quorate_runtime::inbox::tenant_traffic::Cost;
 use quorate_runtime::poll_sender::Outgoing;
-use quorate_types::{Code, Error, SessionId};
+use quorate_types::{Code, Consistency, Error, SessionId};
 use tonic::Status;
 use tonic::metadata::MetadataValue;
 
@@ -223,6 +223,7 @@ impl<'a> IncomingCall<'a> {
             session: None,
             attached: SessionId::NONE,
             forwarded_for: None,
+            consistency: Consistency::Linearizable,
             deadline_ms: self.deadline_ms,
         };
         call.read_session(self.headers).map_err(|refusal| error::refused(&refusal))?;

@@ -12,8 +12,8 @@ use quorate_runtime::client_origin::ClientOrigin;
 use quorate_runtime::inbox::tenant_traffic::{Cost, TenantTraffic};
 use quorate_types::limits::PATH_BYTES_MAX;
 use quorate_types::{
-    Caller, ClusterId, Code, Consistency, Request, RequestId, SessionId, SessionSecret, TenantName, TimelineClaim,
-    TimelineId, Zxid,
+    Caller, ClusterId, Code, Consistency, LocalOp, Op, Request, RequestId, SessionId, SessionSecret, TenantName,
+    TimelineClaim, TimelineId, WatchOp, Zxid,
 };
 use tonic::metadata::MetadataMap;
 
@@ -49,6 +49,8 @@ pub(super) struct Call {
     pub(super) attached: SessionId,
     /// The client of a gateway, for the requests whose options name none.
     pub(super) forwarded_for: Option<IpAddr>,
+    /// Consistency of the reads that name neither a consistency nor a `min_zxid`.
+    pub(super) consistency: Consistency,
     /// Deadline of the call on the replica's clock; `u64::MAX` for none.
     pub(super) deadline_ms: u64,
 }
@@ -79,6 +81,7 @@ impl Call {
             tenant.enter(&mut op).map_err(|_| path_too_long(tenant))?;
         }
         let mut request = Request {
+            consistency: if has_consistency(&op) { self.consistency } else { Consistency::Session },
             origin: self.origin.of(&op),
             op,
             caller: Arc::clone(&self.caller),
@@ -86,7 +89,6 @@ impl Call {
             is_by_operator: false,
             min_zxid: Zxid::ZERO,
             timeline: TimelineClaim::AssumedCurrent,
-            consistency: Consistency::Session,
             request_id: None,
             in_doubt_since_ms: None,
             deadline_ms: self.deadline_ms,
@@ -120,6 +122,7 @@ impl Call {
             session: None,
             attached: SessionId::NONE,
             forwarded_for: None,
+            consistency: Consistency::Linearizable,
             deadline_ms: u64::MAX,
         }
     }
@@ -163,6 +166,7 @@ impl Call {
         };
         let is_in_session = self.is_in_session(request);
         request.consistency = match v1::Consistency::try_from(consistency) {
+            Ok(v1::Consistency::Unspecified) if min_zxid.is_none() => request.consistency,
             Ok(v1::Consistency::Unspecified | v1::Consistency::Session) => Consistency::Session,
             Ok(v1::Consistency::Local) => Consistency::Local,
             Ok(v1::Consistency::Linearizable) => Consistency::Linearizable,
@@ -176,6 +180,23 @@ impl Call {
             request.in_doubt_since_ms = NonZeroI64::new(now_ms.saturating_sub_unsigned(in_doubt_ms).max(1));
         }
         Ok(())
+    }
+}
+
+/// Whether the operation reads the replicated state, so that its caller can choose how fresh that has to be.
+fn has_consistency(op: &Op) -> bool {
+    let Op::Local(op) = op else { return false };
+    match op {
+        LocalOp::Read { .. }
+        | LocalOp::MultiRead(_)
+        | LocalOp::StreamTree(_)
+        | LocalOp::History(_)
+        | LocalOp::Size(_)
+        | LocalOp::Explain(_)
+        | LocalOp::Snapshot
+        | LocalOp::Tenants(_) => true,
+        LocalOp::Watch(op) => matches!(op, WatchOp::Create(_)),
+        LocalOp::Sync | LocalOp::AttachSession { .. } | LocalOp::Touch | LocalOp::Status | LocalOp::Inspect(_) => false,
     }
 }
 

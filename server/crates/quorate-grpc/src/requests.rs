@@ -8,6 +8,7 @@ use std::task::{Context, Poll, ready};
 use bytes::Bytes;
 use quorate_proto::rpc::{self, RequestMessage, ResponseMessage, framing, transport};
 use quorate_types::Code;
+use quorate_types::limits::DATA_BYTES_MAX;
 use tonic::Status;
 
 use self::network::NetworkRequests;
@@ -125,7 +126,10 @@ fn missing_message() -> Status {
 /// `TOO_LARGE` for an oversized message, otherwise `BAD_ARGUMENTS`, as for a request that ends within a message.
 fn receive_failure(status: Status) -> Status {
     error::refused(&match status.code() {
-        tonic::Code::OutOfRange => Refusal::new("message", Code::TooLarge, status.message()),
+        tonic::Code::OutOfRange => {
+            let detail = format!("{}. A znode holds at most {DATA_BYTES_MAX} bytes by default", status.message());
+            Refusal::new("message", Code::TooLarge, detail)
+        }
         _ => Refusal::bad("message", format!("cannot be read: {}", status.message())),
     })
 }

@@ -80,6 +80,10 @@ pub enum EndCause {
     EndedByOperator(Operator),
     /// The client's connection had closed.
     ExpiredDisconnected,
+    /// The server had closed the client's connection, because its token had expired.
+    TokenExpired,
+    /// As [`EndCause::TokenExpired`], for a revocation.
+    TokenRevoked,
     /// The client's connection was open.
     ExpiredSilent,
     /// The client has sent its keep-alives as single calls.

@@ -5,7 +5,7 @@ use alloc::collections::BTreeSet;
 use alloc::string::String;
 
 use quorate_tree::Tree;
-use quorate_types::{LogPosition, OutboxId, Request, ServerId, Tag, TimelineId, WatchId, Zxid};
+use quorate_types::{LogPosition, OutboxId, Request, ServerId, Tag, TimelineId, TokenEnd, WatchId, Zxid};
 use quorate_zab::{ConnectionId, LogRead, Members, SnapshotBase};
 
 /// An event for [`crate::Replica::step`].
@@ -195,6 +195,8 @@ pub enum ClientInput {
     Lagged { outbox: OutboxId, watch: WatchId },
     /// This server does not read the client's requests at the moment, so its session must not expire for lack of them.
     Unheard { outbox: OutboxId },
+    /// The server closes the client's connection because of its token. `Closed` follows.
+    TokenEnded { outbox: OutboxId, end: TokenEnd },
     /// The client's connection is closed. Nothing more is delivered to this outbox.
     Closed { outbox: OutboxId },
 }

@@ -1,7 +1,9 @@
 //! The gates for a leader of the previous release: a learner adapts or refuses the writes that such a leader does not
 //! know. See [`Features`].
 
-use quorate_types::{Code, Error, Features, Proposal, Request, SubtreeEntry, TenantChange, Update, WriteOp};
+use quorate_types::{
+    ClientStream, Code, Error, Features, Proposal, Request, SubtreeEntry, TenantChange, Update, WriteOp,
+};
 
 /// Rejects a write that a leader with these features would drop without an answer.
 pub(crate) fn check(request: &Request<Proposal>, of_leader: Features) -> Result<(), Error> {
@@ -30,4 +32,12 @@ pub(crate) fn adapt(request: &Request<Proposal>, of_leader: Features) -> Option<
         *entry = SubtreeEntry::Inherit.with(entry.perms);
     }
     Some(request)
+}
+
+/// The state of a client's stream, in terms that the leader can read.
+pub(crate) fn stream_for(stream: ClientStream, of_leader: Features) -> ClientStream {
+    match stream {
+        ClientStream::Refused(_) if !of_leader.contains(Features::REFUSED_STREAMS) => ClientStream::Closed,
+        stream => stream,
+    }
 }

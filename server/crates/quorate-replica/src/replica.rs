@@ -431,6 +431,9 @@ impl Replica {
             }
             ClientInput::Lagged { outbox, watch } => self.watches.on_lagged(outbox, watch),
             ClientInput::Unheard { outbox } => self.sessions.excuse(self.cx.pipeline.session(outbox), &self.cx),
+            ClientInput::TokenEnded { outbox, end } => {
+                self.sessions.on_token_ended(self.cx.pipeline.session(outbox), end)
+            }
             ClientInput::Closed { outbox } => self.close_outbox(outbox),
         }
     }

@@ -73,10 +73,9 @@ impl Staleness {
             LocalOp::Touch => true,
             LocalOp::Watch(WatchOp::Cancel(_) | WatchOp::RemoveWatches { .. } | WatchOp::UpdateCaller)
             | LocalOp::Status
-            | LocalOp::Inspect(_)
-            | LocalOp::Snapshot => false,
+            | LocalOp::Inspect(_) => false,
             _ if self.is_current(cx.now_ms()) => false,
-            LocalOp::Tenants(_) => request.consistency != Consistency::Local,
+            LocalOp::Tenants(_) | LocalOp::Snapshot => request.consistency != Consistency::Local,
             _ => request.consistency != Consistency::Local || self.is_filling || cx.tree.applied() == Zxid::ZERO,
         }
     }

@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use quorate_types::{Features, OutboxId, SessionId, Status, TenantName};
+use quorate_types::{Features, OutboxId, ServerId, SessionId, Status, TenantName};
 
 use crate::SampledWatch;
 use crate::agreement::Serving;
@@ -56,6 +56,12 @@ impl Replica {
             damaged_record: self.cx.agreement.zab.damaged_record(),
             has_unrepaired_files: self.snapshots.has_unrepaired_files(),
         }
+    }
+
+    /// For how long each learner has lacked a committed txn. Empty unless this server leads.
+    #[must_use]
+    pub fn learner_lags_ms(&self) -> Vec<(ServerId, u64)> {
+        self.cx.agreement.zab.learner_lags_ms()
     }
 
     /// For how long this server would now wait for a silent one.

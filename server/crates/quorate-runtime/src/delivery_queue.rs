@@ -15,7 +15,7 @@ use quorate_net::flow::{Account, Backlog, EvictionCause, Flow, Reservation, UNME
 use quorate_replica::outbox::{OutboxLimits, Popped};
 use quorate_replica::{Delivery, Outbox};
 use quorate_sync::{Mutex, MutexGuard};
-use quorate_types::{Code, Error, OutboxId, TenantName, WatchId};
+use quorate_types::{Code, Error, OutboxId, TenantName, TokenEnd, WatchId};
 
 use crate::inbox::Batch;
 use crate::inbox::handover::Handover;
@@ -35,6 +35,8 @@ pub struct DeliveryQueue {
     binding: OnceLock<Binding>,
     /// See [`crate::inbox::DeliveryReceiver::set_unheard`].
     is_unheard: AtomicBool,
+    /// See [`crate::inbox::DeliveryReceiver::set_token_end`].
+    pub(crate) token_end: OnceLock<TokenEnd>,
     state: Mutex<State>,
     /// Requests are rejected, and the reader ends after the queued deliveries.
     closed: AtomicBool,
@@ -126,6 +128,7 @@ impl DeliveryQueue {
             handover: None,
             binding: OnceLock::new(),
             is_unheard: AtomicBool::new(false),
+            token_end: OnceLock::new(),
             state: Mutex::new(state),
             closed: AtomicBool::new(false),
         }

@@ -4,6 +4,8 @@
 //! in counted memory. Each tenant has at most one in the queue for that turn, so tenants take turns. A replay ends when
 //! its caller leaves, and gives up its turn if its caller reads too slowly while others wait.
 
+mod slewed_clock;
+
 use std::collections::HashMap;
 use std::io::ErrorKind;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -20,7 +22,8 @@ use quorate_types::{Caller, Code, Error, Tag, TenantName, Zxid};
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
-use crate::durable::{LogReader, Progress};
+use self::slewed_clock::SlewedClock;
+use crate::durable::{LogReader, Progress, Reach, Span};
 use crate::handles::Handles;
 
 /// Interval at which the archive is pruned, and its reach measured.
@@ -49,9 +52,9 @@ const NICENESS: i32 = 10;
 
 #[derive(Default)]
 pub struct DiskHistory {
-    reader: OnceLock<LogReader<RealDisk>>,
-    /// The time of the oldest state that a replay can reach; 0 for the empty state.
-    since_ms: Mutex<Option<i64>>,
+    /// `None` if the retention is off.
+    log: OnceLock<Option<(LogReader<RealDisk>, Retention)>>,
+    reach: Mutex<Reach>,
     turn: tokio::sync::Mutex<()>,
     /// For each tenant that has replays, the right to queue for the turn.
     tickets: Mutex<HashMap<Option<TenantName>, Weak<tokio::sync::Mutex<()>>>>,
@@ -69,22 +72,31 @@ pub enum Report {
 }
 
 impl DiskHistory {
-    /// Makes the log available for replays. The returned task prunes the archive.
+    /// Makes the log available for replays. The returned task prunes the archive. `last_txn_ms` is 0 without data.
     pub fn start(
         handles: Arc<Handles>,
         reader: LogReader<RealDisk>,
         retention: Retention,
+        last_txn_ms: i64,
     ) -> impl Future<Output = ()> + Send {
-        handles.disk_history.reader.get_or_init(|| reader.clone());
+        let is_on = retention.duration_ms > 0;
+        handles.disk_history.log.get_or_init(|| is_on.then(|| (reader.clone(), retention)));
+        let mut clock = SlewedClock::new((last_txn_ms != 0).then_some(last_txn_ms), handles.clock.now());
         async move {
             let mut has_failed = false;
             loop {
                 let reader = reader.clone();
                 let timeline = handles.published.header().timeline;
-                let now_ms = handles.clock.now().wall_ms;
-                match tokio::task::spawn_blocking(move || reader.prune(&retention, timeline, now_ms)).await {
-                    Ok(Ok(oldest)) => {
-                        *handles.disk_history.since_ms.lock() = oldest.map(|base| base.time_ms);
+                let tenants = handles.published.tenants();
+                let now = handles.clock.now();
+                let slewed_ms = clock.read(now);
+                let prune = move || reader.prune(&retention, timeline, tenants.as_deref(), slewed_ms);
+                match tokio::task::spawn_blocking(prune).await {
+                    Ok(Ok(reach)) => {
+                        let horizon_ms = retention.horizon_ms(now.wall_ms);
+                        let since_ms = if is_on { reach.since_ms.map(|ms| ms.max(horizon_ms)) } else { None };
+                        *handles.disk_history.reach.lock() = Reach { since_ms, ..reach };
+                        handles.metrics.volume.archive.set(reach.archive_bytes);
                         has_failed = false;
                     }
                     // A file may just have been purged.
@@ -102,9 +114,9 @@ impl DiskHistory {
         }
     }
 
-    /// The time of the oldest state that a replay can reach; 0 for the empty state.
-    pub fn since_ms(&self) -> Option<i64> {
-        *self.since_ms.lock()
+    /// How far back a replay can reach.
+    pub fn reach(&self) -> Reach {
+        *self.reach.lock()
     }
 
     /// Answers a question as of the applied txn `present`. Dropping the receiver ends the replay.
@@ -138,7 +150,12 @@ impl DiskHistory {
         handles: &Handles,
     ) -> Result<(), Error> {
         let tenants = handles.published.tenants();
-        let reader = self.reader.get().ok_or_else(|| Error::new(Code::Unavailable, "this server has no log"))?.clone();
+        let log = self.log.get().ok_or_else(|| Error::new(Code::Unavailable, "this server has no log"))?;
+        let Some((reader, retention)) = log.clone() else {
+            let detail = "this is older than the history in memory, and the setting `log_retention` is off";
+            return Err(Error::at(Code::Compacted, question.top(), detail));
+        };
+        let span = Span { horizon_ms: retention.horizon_ms(handles.clock.now().wall_ms), present };
         let ticket = self.ticket_of(caller.tenant.as_ref());
         let _ = reports.try_send(Report::Percent(0));
         let _turn = tokio::select! {
@@ -152,7 +169,7 @@ impl DiskHistory {
         let work = move || {
             let _alive = alive;
             lower_priority();
-            let outcome = panics::contain(|| replay(&reader, &question, &caller, tenants, present, &sender));
+            let outcome = panics::contain(|| replay(&reader, &question, &caller, tenants, span, &sender));
             let panicked = |_| Err(Error::new(Code::Internal, "the log does not fit the snapshot: ask another server"));
             if let Err(error) = outcome.unwrap_or_else(panicked) {
                 let _ = sender.blocking_send(Err(error));
@@ -245,7 +262,7 @@ fn replay(
     question: &Question,
     caller: &Arc<Caller>,
     tenants: Option<Arc<Tenants>>,
-    present: Zxid,
+    span: Span,
     reports: &mpsc::Sender<Result<Report, Error>>,
 ) -> Result<(), Error> {
     let mut charges: Vec<Charge> = Vec::new();
@@ -266,7 +283,7 @@ fn replay(
         }
         Ok(())
     };
-    let replay: Replay = reader.replay(question, caller, tenants, present, on_progress)?;
+    let replay: Replay = reader.replay(question, caller, tenants, span, on_progress)?;
     let _ = reports.blocking_send(Ok(Report::Percent(100)));
     replay.answer(|delivery| reports.blocking_send(Ok(Report::Delivery(delivery))).is_ok());
     Ok(())

@@ -29,7 +29,7 @@ use self::surroundings::Surroundings;
 use crate::audit::RequestTracker;
 use crate::clock::JumpDetector;
 use crate::disk::Disk;
-use crate::events::observation::{LinkObserver, PauseDetector};
+use crate::events::observation::{DiskObserver, LinkObserver, PauseDetector};
 use crate::handles::Handles;
 use crate::inbox::{Drained, PeerItem};
 use crate::scheduler::{Scheduler, Ticked};
@@ -69,6 +69,7 @@ pub struct Driver {
     armed_ms: u64,
     jumps: JumpDetector,
     pauses: PauseDetector,
+    full_disk: DiskObserver,
 }
 
 impl Driver {
@@ -98,6 +99,7 @@ impl Driver {
             armed_ms: 0,
             jumps: JumpDetector::default(),
             pauses: PauseDetector::default(),
+            full_disk: DiskObserver::default(),
         }
     }
 
@@ -206,6 +208,7 @@ impl Driver {
         if ticked == Ticked::Sweep {
             self.status_reporter.update_quotas(self.replica.tree().quotas());
             self.handles.metrics.tenants.set(self.measure_tenants());
+            self.handles.metrics.agreement.set_lags(&self.replica.learner_lags_ms());
         }
         self.handles.metrics.count_turn(began.elapsed() > STALL);
     }
@@ -292,6 +295,9 @@ impl Driver {
         let status = self.replica.status();
         self.status_reporter.update(&status, Instant::now());
         self.handles.stage_times.update(&status);
+        if let Some(change) = self.full_disk.on_status(status.disk_full, self.handles.published.now_ms()) {
+            self.handles.events.observe(&change, self.handles.clock.now());
+        }
         let is_ready = status.serving && !status.amnesiac;
         let tenants = self.replica.tree().tenants();
         if !Arc::ptr_eq(tenants, &self.tenants) {

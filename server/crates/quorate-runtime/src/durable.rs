@@ -11,7 +11,7 @@ mod snapshot_work;
 
 pub use confirmation::{Confirmation, NextConfirmation};
 pub use fork::{Fork, assignment_marker};
-pub use log_reader::{LogReader, Progress};
+pub use log_reader::{LogReader, Progress, Reach, Span};
 pub use log_work::{LogDone, LogWork};
 pub use recover::{RecoverError, Recovered, recover, recover_real};
 pub use snapshot_work::SnapshotWork;

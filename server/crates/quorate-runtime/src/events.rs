@@ -5,7 +5,7 @@
 //!
 //! | module | holds |
 //! | --- | --- |
-//! | `observation` | starts, pauses of the process, and links to other servers |
+//! | `observation` | starts, pauses of the process, a full disk, and links to other servers |
 //! | `ensemble_events` | the recent events of the ensemble; a flapping link cannot push out an election |
 //! | `ended_sessions` | the recent ends of sessions; no tenant can push out those of others |
 //! | `session_event` | the end of a session, as one caller may see it |

@@ -369,6 +369,9 @@ impl Scheduler {
         self.postponed.remove(&outbox);
         if let Some(delivery_queue) = self.delivery_queues.remove(&outbox) {
             delivery_queue.close();
+            if let Some(&end) = delivery_queue.token_end.get() {
+                replica.step(Input::Client(ClientInput::TokenEnded { outbox, end }), now);
+            }
             replica.step(Input::Client(ClientInput::Closed { outbox }), now);
         }
     }

@@ -232,7 +232,7 @@ impl Settings {
         if let Some(bytes) = snapshot_bytes {
             check("snapshot_bytes", bytes, bytes >= MIB, "it must be at least 1MiB")?;
         }
-        let retention_text = self.log_retention.as_deref().unwrap_or("off");
+        let retention_text = self.log_retention.as_deref().unwrap_or("3d");
         let log_retention = match retention_text {
             "off" | "0" => Some(Duration::ZERO),
             text => quorate_text::duration::parse(text),
@@ -361,7 +361,7 @@ impl Settings {
                 .memory_limit
                 .map_or_else(|| memory::state_limit(capacity.memory_bytes, history_bytes as u64), |size| size.0),
             history_bytes,
-            record_authors: self.record_authors.unwrap_or(false),
+            record_authors: self.record_authors.unwrap_or(true),
             enforce_quotas: self.enforce_quotas.unwrap_or(true),
             guesses_quota_enforcement: self.enforce_quotas.is_none(),
             backup_label,

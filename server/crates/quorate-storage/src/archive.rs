@@ -19,6 +19,7 @@ use std::ops::ControlFlow;
 
 use quorate_types::{Frame, LogPosition, Zxid};
 
+use self::retention::bytes_of;
 pub use self::retention::{Base, Retention};
 use crate::error::{During, IoError};
 use crate::layout::{self, DataDir, Name};
@@ -149,8 +150,9 @@ impl<D: Disk> StoredLog<D> {
     }
 
     /// Removes the files that `retention` does not keep. `bases` are the readable [snapshots](StoredLog::snapshots),
-    /// after the empty state if the log still begins there. Returns the oldest base that stays.
-    pub fn prune(&self, bases: &[Base], retention: &Retention, now_ms: i64) -> Result<Option<Base>, IoError> {
+    /// after the empty state if the log still begins there. Returns the oldest base that stays, and the
+    /// size of the archive.
+    pub fn prune(&self, bases: &[Base], retention: &Retention, now_ms: i64) -> Result<(Option<Base>, u64), IoError> {
         let is_archived =
             |base: &&Base| base.zxid == Zxid::ZERO || self.names.contains(&Name::ArchivedSnapshot(base.zxid));
         let archived: Vec<Base> = bases.iter().take_while(is_archived).copied().collect();
@@ -176,6 +178,6 @@ impl<D: Disk> StoredLog<D> {
         }
         // The empty state needs no file, so it stays for as long as the first segment is in the log.
         let empty = archived.first().filter(|base| base.zxid == Zxid::ZERO && segments.is_empty());
-        Ok(empty.or(kept.first()).or(live).copied())
+        Ok((empty.or(kept.first()).or(live).copied(), bytes_of(&kept, &segments)))
     }
 }

@@ -66,6 +66,14 @@ pub struct TenantRecord {
     revocations: Revocations,
 }
 
+impl TenantRecord {
+    /// The txn with which the last restore of this tenant has begun.
+    #[must_use]
+    pub fn last_restore(&self) -> Option<Zxid> {
+        (self.revocations.parent == Parent::ReturnedTenant).then_some(self.id.0)
+    }
+}
+
 /// The tokens that one or more revocations refuse.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Revoked<'a> {

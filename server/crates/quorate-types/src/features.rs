@@ -20,6 +20,9 @@ bitflags::bitflags! {
         /// A leader accepts a [`crate::TenantChange::Revoke`] with the time of a token.
         const DATED_REVOCATIONS = 1 << 28;
 
+        /// A leader knows [`crate::ClientStream::Refused`].
+        const REFUSED_STREAMS = 1 << 30;
+
         /// A setting: the server, as a leader, rejects writes that exceed hard limits of quotas.
         const QUOTA_ENFORCEMENT = 1 << 7;
 

@@ -80,7 +80,7 @@ pub use request::{
 pub use restore::{Restore, RestoreTarget, TenantRestore, WiderAccess};
 pub use scopes::Scopes;
 pub use search::{Search, SearchTarget};
-pub use session_list::{ClientStream, ListedSession, SessionClient, SessionPage, SessionQuery};
+pub use session_list::{ClientStream, ListedSession, SessionClient, SessionPage, SessionQuery, TokenEnd};
 pub use size::{ChildSize, Size, SizeQuery, SubtreeSize};
 pub use stat::Stat;
 pub use takeover::{Takeover, TakeoverRequest, TakeoverStatus, TakeoverStep};

@@ -64,7 +64,17 @@ pub enum ClientStream {
     Open,
     /// It has closed, and no request of the session has arrived since.
     Closed,
+    /// As `Closed`, but the server has closed it because of its token. Only for the cause of an expiry; in a list, such
+    /// a stream counts as `Closed`.
+    Refused(TokenEnd),
     /// The client sends each keep-alive as a call of its own. Only in a learner's report to its leader;
     /// elsewhere, such a client counts as `Open`.
     Absent,
+}
+
+/// Why a token that was valid no longer is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TokenEnd {
+    Expired,
+    Revoked,
 }

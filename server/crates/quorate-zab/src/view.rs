@@ -96,6 +96,14 @@ impl Zab {
         }
     }
 
+    /// For how long each learner has lacked a committed record. Empty if this server does not lead.
+    #[must_use]
+    pub fn learner_lags_ms(&self) -> Vec<(ServerId, u64)> {
+        let State::Leading(leader) = &self.state else { return Vec::new() };
+        let lag_of = |server| Some((server, leader.member_status(server, &self.local)?.lag_ms?));
+        leader.learner_ids().filter_map(lag_of).collect()
+    }
+
     /// Whether this server leads and is transferring its leadership.
     #[must_use]
     pub fn is_transferring(&self) -> bool {

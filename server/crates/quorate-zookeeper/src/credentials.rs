@@ -24,7 +24,7 @@ use quorate_runtime::admission;
 use quorate_runtime::published::Published;
 use quorate_runtime::telemetry::metrics::callers::Proof;
 use quorate_types::limits::PROOFS_MAX;
-use quorate_types::{Caller, Identity, Scopes, TenantName};
+use quorate_types::{Caller, Identity, Scopes, TenantName, TokenEnd};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, Sleep};
 
@@ -304,6 +304,16 @@ impl Credentials {
             }
             self.schedule_check();
         }
+    }
+
+    /// Whether one of the tokens has expired, or was revoked.
+    pub(super) fn token_end(&self, published: &Published, caller: &Caller) -> Option<TokenEnd> {
+        self.tokens.iter().find_map(|token| {
+            match admission::check(published, caller.tenant.as_ref(), Some(&token.verified)) {
+                Err(TokenError::Revoked(_)) => Some(TokenEnd::Revoked),
+                _ => token.verified.remaining().is_zero().then_some(TokenEnd::Expired),
+            }
+        })
     }
 
     /// Replaces an older token by the awaited one if its key is known now. Returns the reason if the connection must

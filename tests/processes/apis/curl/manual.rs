@@ -312,3 +312,71 @@ async fn jobs_run_again_only_after_a_failure_or_a_lost_claim() {
     assert_eq!(shell.run("LC_ALL=C sort started").await, "@a b\nc\nfails\nfails\nloses\nloses\n");
     sessions_become(&rest, 0).await;
 }
+
+/// The only script of a section, for the ports of this server.
+fn script_for(server: &Server, page: &'static str, heading: &str) -> String {
+    let [script] = scripts_of(page, heading);
+    script.replace("127.0.0.1:7180", server.address("http")).replace("127.0.0.1:7181", server.address("grpc"))
+}
+
+#[tokio::test]
+async fn heartbeat_creates_and_renews_its_znode() {
+    let server = Server::start();
+    let shell = shell_with_quorate(&server);
+    let script = script_for(&server, include_str!("../../../../docs/using/znodes.md"), "TTL and heartbeats");
+    shell.run(&format!("{script}{script}")).await;
+    shell.run("quorate put /progress/report 43% --ttl 10s").await;
+    let stat = shell.run("quorate stat /progress/report").await;
+    assert!(stat.contains("dataVersion = 2\n") && stat.ends_with("mode = ttl 10s\n"), "{stat}");
+}
+
+#[tokio::test]
+async fn numbered_write_of_a_session_takes_effect_once() {
+    let server = Server::start();
+    let shell = Shell::new(server.address("http"));
+    let script = script_for(&server, include_str!("../../../../docs/using/sessions.md"), "Retries over HTTP");
+    let open = r#"S=$(curl -fsS -d '{"timeout_ms":60000}' $Q/v1/sessions |
+        jq -r '"-H Quorate-Session:\(.session_id) -H Quorate-Session-Secret:\(.secret)"')"#;
+    shell.run(&format!("{open}\n{script}key=0\n{script}{script}")).await;
+    assert_eq!(children(&server.rest(), "/jobs").await, 2);
+    assert!(shell.run(&format!("S='-H Quorate-Session:x'\n{script}")).await.contains("BAD_ARGUMENTS"));
+}
+
+#[tokio::test]
+async fn event_stream_resumes_after_an_id() {
+    let server = Server::start();
+    let rest = server.rest();
+    let shell = Shell::new(server.address("http"));
+    let page = include_str!("../../../../docs/reference/http.md");
+    let script = script_for(&server, page.split_once("\n### Resuming event streams").unwrap().1, "");
+    let mut events = rest.events("/v1/watch?path=/app&recursive=true", None).await.unwrap();
+    for path in ["/app", "/app/missed"] {
+        rest.put(&format!("/v1/znodes{path}"), "").await.unwrap();
+    }
+    let id = loop {
+        let event = events.next().await.unwrap().unwrap();
+        if event.data.contains("/app") {
+            break event.id;
+        }
+    };
+    for (id, expected) in [(id.as_str(), "/app/missed"), ("nonsense", "BAD_ARGUMENTS"), ("", "id:")] {
+        let follower = shell.start(&script, &[("id", id)]);
+        wait::until(expected, async || follower.output().contains(expected)).await;
+    }
+}
+
+#[tokio::test]
+async fn command_is_registered_while_it_is_healthy() {
+    let [script] = scripts_of(SIDECAR, "Register a service");
+    let server = Server::start();
+    let rest = server.rest();
+    let shell = shell_with_quorate(&server);
+    shell.define("curl", "[ -e healthy ]");
+    shell.define("web", "touch healthy; until [ -e done ]; do sleep 0.05; done");
+    assert!(!shell.start(&format!("HOSTNAME=; {script}"), &[]).succeeds().await);
+    let mut service = shell.start(&format!("HOSTNAME=a; {script}"), &[]);
+    wait::until("the instance", async || rest.get("/v1/znodes/services/web/a").await.unwrap().body == "a:8000").await;
+    shell.run("touch done").await;
+    assert!(service.succeeds().await);
+    assert_eq!(children(&rest, "/services/web").await, 0);
+}

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use http::Method;
 use quorate_client::recipes::Barrier;
-use quorate_client::{Consistency, CreateMode, MultiReply, Reason};
+use quorate_client::{Consistency, CreateMode, Reason};
 use quorate_tests::harness::{Ensemble, Server};
 
 /// With two addresses, a client leaves a silent server after half of this time.
@@ -38,8 +38,7 @@ async fn refusal_after_a_stalled_attempt_is_in_doubt() {
         multi.multi().add(multi.create("/leader", "")).send(),
         barrier.raise(),
     );
-    for error in [created.unwrap_err(), ephemeral.unwrap_err(), changed.and_then(MultiReply::into_result).unwrap_err()]
-    {
+    for error in [created.unwrap_err(), ephemeral.unwrap_err(), changed.unwrap_err()] {
         assert_eq!((error.reason(), error.maybe_applied()), (Reason::NodeExists, true), "{error}");
     }
     assert!(!plain.create("/leader", "").await.unwrap_err().maybe_applied(), "a single attempt leaves no doubt");

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, stream};
 use quorate_client::{Acl, Client, CreateMode, NeededChanges, PointInTime, Reason};
-use quorate_tests::harness::{Ensemble, EnsembleOptions, Server, WAIT_MAX, wait};
+use quorate_tests::harness::{Ensemble, EnsembleOptions, Server, ServerOptions, WAIT_MAX, wait};
 
 use super::{AuthFiles, Cli, Shop, Terminal, check, content, parse_zxid, read};
 
@@ -39,7 +39,7 @@ fn archive(data_dir: &Path, kind: &str) -> Vec<PathBuf> {
 async fn undo_the_next_morning(options: &str, heartbeats: usize, megabytes: usize) {
     let files = AuthFiles::create();
     let mut arguments = files.server_arguments();
-    arguments.extend(options.split_whitespace().chain(["--record-authors", "--log-retention=3d"]).map(str::to_owned));
+    arguments.extend(options.split_whitespace().map(str::to_owned));
     let mut ensemble = Ensemble::start_with(EnsembleOptions { arguments, ..EnsembleOptions::default() });
     let terminal = |ensemble: &Ensemble, caller| Terminal {
         cli: Cli::at(&ensemble.grpc_addresses().join(",")),
@@ -154,10 +154,8 @@ async fn log_hides_what_the_memory_would_hide() {
 
 #[tokio::test]
 async fn backup_serves_an_undo_that_no_log_reaches_and_warns_of_lost_access() {
-    let server = Server::start_with(quorate_tests::harness::ServerOptions {
-        arguments: SMALL.split(' ').map(str::to_owned).collect(),
-        ..Default::default()
-    });
+    let arguments = format!("{SMALL} --log-retention-bytes 1MiB").split(' ').map(str::to_owned).collect();
+    let server = Server::start_with(ServerOptions { arguments, ..ServerOptions::default() });
     let it = &Terminal::of(&server);
     it.all_ok(&["put /app/key good", "backup saved", "delete /app/key"]);
     while it.run("history /app/key --since 1h").stdout.contains("deleted") {
@@ -352,7 +350,97 @@ async fn other_servers_are_asked_if_one_has_lost_its_archive_or_has_a_damaged_on
     for _ in 0..6 {
         assert_eq!(any.ok(&undo), "create /app/key\n");
     }
-    assert!(!any.ok("status").contains("problem"));
+    wait::until("the damage in the status", async || any.run("status").stdout.contains("server 2 has a damaged file"))
+        .await;
+}
+
+#[tokio::test]
+async fn list_that_ends_at_a_flipped_bit_is_an_error() {
+    for kind in ["log", "snap"] {
+        let Shop { server, ann, .. } = &Shop::start_with(SMALL);
+        let first = ann.last_zxid();
+        let mut count = 0;
+        while archive(&server.data_dir(), "snap").is_empty() {
+            count += 1;
+            ann.ok(&format!("put /app {count}"));
+            write_megabytes(ann, 1).await;
+        }
+        let list = format!("history /app --since {first}");
+        assert_eq!(ann.ok(&list).lines().count(), count);
+        if kind == "snap" {
+            // Otherwise a replay would need no snapshot.
+            std::fs::remove_file(&archive(&server.data_dir(), "log")[0]).unwrap();
+        }
+        let file = archive(&server.data_dir(), kind).remove(0);
+        let mut bytes = std::fs::read(&file).unwrap();
+        // The end of a segment is unused.
+        let at = bytes.len() / 3;
+        bytes[at] ^= 1;
+        std::fs::write(&file, bytes).unwrap();
+        assert!(check(ann.run(&list), 6, "damaged").lines().count() < count, "{kind}");
+    }
+}
+
+#[tokio::test]
+async fn log_is_read_no_further_back_than_the_retention() {
+    for (retention, refusal) in [("1s", "reaches back to"), ("off", "`log_retention` is off")] {
+        let Shop { ann, .. } = &Shop::start_with(&format!("--history-bytes 1MiB --log-retention {retention}"));
+        ann.ok("put /secret hidden");
+        let then = ann.last_zxid();
+        ann.ok("delete /secret");
+        write_megabytes(ann, 3).await;
+        wait::until("the end of the retention", async || ann.run(&format!("tree /secret --at {then}")).code != 0).await;
+        check(ann.run(&format!("export /secret --at {then}")), 1, refusal);
+        assert_eq!(check(ann.run("history /secret --since 1h"), 0, "the history begins only after"), "");
+    }
+}
+
+#[tokio::test]
+async fn mistake_after_the_restore_of_a_tenant_can_be_undone() {
+    let Shop { server, operator, ann, files, .. } = &mut Shop::start_with(SMALL);
+    ann.ok("put /app/key value");
+    operator.all_ok(&["backup before", "tenant suspend shop", "restore before --tenant shop --yes"]);
+    operator.all_ok(&["tenant resume shop", "backup after"]);
+    ann.ok("delete /app/key");
+    let mistake = ann.last_zxid();
+    write_megabytes(ann, 12).await;
+    // The first thing that a server does is to prune its archive.
+    server.stop();
+    server.restart();
+    let operator = Terminal::with_token(server, files, "olga --scope cluster:read");
+    wait::until("the reach in the status", async || operator.json("status")["disk_history_since"].is_string()).await;
+    let ann = Terminal::with_token(server, files, "ann --tenant shop");
+    assert_eq!(ann.ok(&format!("undo /app --only {mistake} --yes")), "create /app/key\n");
+}
+
+#[tokio::test]
+async fn jump_of_the_clock_deletes_no_archive() {
+    const MONTH_MS: i64 = 30 * 86_400_000;
+    let arguments = SMALL.split(' ').map(str::to_owned).collect();
+    let mut server = Server::start_with(ServerOptions { arguments, allows_faults: true, ..ServerOptions::default() });
+    let it = Terminal::of(&server);
+    it.all_ok(&["put /app/key value", "delete /app/key"]);
+    let mistake = it.last_zxid();
+    server.faults().set_wall_clock(-MONTH_MS);
+    it.all_ok(&["put /other 1", "backup behind"]);
+    server.faults().set_wall_clock(0);
+    write_megabytes(&it, 12).await;
+    let wait_for_reach = async |server: &Server, offset_ms: i64| {
+        let now_ms = std::time::UNIX_EPOCH.elapsed().unwrap().as_millis() as i64 + offset_ms;
+        wait::until("the archive to be pruned", async || {
+            let all = client_of(&Terminal::of(server)).servers(std::time::Duration::ZERO).await.unwrap();
+            let since_ms = all.servers[0].figures.as_ref().unwrap().disk_history_since_ms;
+            since_ms.is_some_and(|since_ms| (now_ms - since_ms).abs() < MONTH_MS / 2)
+        })
+        .await;
+    };
+    server.faults().set_wall_clock(MONTH_MS);
+    wait_for_reach(&server, MONTH_MS).await;
+    server.stop();
+    server.restart();
+    wait_for_reach(&server, MONTH_MS).await;
+    server.faults().set_wall_clock(0);
+    assert_eq!(Terminal::of(&server).ok(&format!("undo /app --only {mistake} --yes")), "create /app/key\n");
 }
 
 #[tokio::test]
@@ -375,7 +463,8 @@ async fn archive_keeps_its_limits_and_goes_with_the_setting() {
     let kept = archive(&server.data_dir(), "");
     assert!(!kept.is_empty());
     let data_dir = Some(server.data_dir());
-    let without = Server::start_with(quorate_tests::harness::ServerOptions { data_dir, ..Default::default() });
+    let arguments = vec!["--log-retention=off".to_owned()];
+    let without = Server::start_with(ServerOptions { data_dir, arguments, ..Default::default() });
     wait::until("the archive to go", async || bytes(&without) == 0).await;
 }
 

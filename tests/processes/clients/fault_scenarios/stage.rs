@@ -118,7 +118,7 @@ impl Stage {
         let ca = self.front.authority.ca();
         let client =
             Client::builder().addresses([&address]).token_file(self.file("token")).tls(Tls::new().ca_file(&ca));
-        let client = if self.has_start_options { client.allow_stale_start().require_access() } else { client }.build();
+        let client = if self.has_start_options { client.allow_stale_start() } else { client }.build();
         self.add("rust", Source::Rust(client), self.of_library("rust"));
         let consumers = ["watch", "cache", "leader"].map(|kind| (kind, format!("/app/{kind}")));
         self.add(

@@ -164,7 +164,7 @@ async fn send(client: &Client, op: &Op, consistency: Consistency) -> Result<(u64
                     other => panic!("no workload uses {other:?} in a multi"),
                 };
             }
-            let reply = multi.await?;
+            let reply = multi.outcomes().await?;
             Ok((reply.zxid, Reply::Multi(results(reply))))
         }
         Op::Local(LocalOp::Read { op: ReadOp::Get { path }, .. }) => {

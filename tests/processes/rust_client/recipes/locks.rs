@@ -94,8 +94,9 @@ async fn fence_of_an_earlier_holder_refuses_changes() {
     let session = client.open_session(TIMEOUT).await.unwrap();
     let fence = Lock::new(&session, "/lock").acquire().await.unwrap().fence();
     let _next = Lock::new(&session, "/lock").acquire().await.unwrap();
-    let late = client.multi().add(fence.check()).add(client.create("/late", "")).await.unwrap();
-    assert_eq!(late.into_result().unwrap_err().reason(), Reason::NoNode);
+    let late = client.multi().add(fence.check()).add(client.create("/late", ""));
+    assert_eq!(late.clone().await.unwrap_err().reason(), Reason::NoNode);
+    assert_eq!(late.outcomes().await.unwrap().first_failure(), Some(0));
 }
 
 #[tokio::test]

@@ -224,7 +224,7 @@ fn renewal_uses_the_ca_of_the_key_and_ends_with_it() {
     let (_dir, mut terminal) = terminal();
     terminal.run("quorate init --dir e a.example");
     use_own_ca(&mut terminal, "-subj '/O=Example/CN=Own CA'");
-    terminal.run("quorate init --dir e --renew");
+    assert!(terminal.run("quorate init --dir e --renew").contains("The CA ends then, too"));
     assert!(verify(&mut terminal, "a.example", "a.example"));
     let [ca, server] = ["ca", "server"].map(|name| format!("openssl x509 -noout -enddate -in e/hosts/*/{name}.pem"));
     assert_eq!(terminal.run(&server), terminal.run(&ca));

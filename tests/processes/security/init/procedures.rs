@@ -41,9 +41,10 @@ enum Procedure {
     Recover,
     LoseMajorityAndRecover,
     BackUpAndRestore,
+    UndoLater,
 }
 
-const PROCEDURES: [Procedure; 15] = [
+const PROCEDURES: [Procedure; 16] = [
     Procedure::AddHost,
     Procedure::RemoveHost,
     Procedure::ReplaceDeadHost,
@@ -59,6 +60,7 @@ const PROCEDURES: [Procedure; 15] = [
     Procedure::Recover,
     Procedure::LoseMajorityAndRecover,
     Procedure::BackUpAndRestore,
+    Procedure::UndoLater,
 ];
 
 struct Operator {
@@ -143,6 +145,7 @@ impl Operator {
                 self.recover(&lost);
             }
             Procedure::BackUpAndRestore => self.back_up_and_restore(),
+            Procedure::UndoLater => self.undo_after_restarts_and_backups(),
         }
         self.check();
     }
@@ -214,6 +217,33 @@ impl Operator {
         // A write may have been applied before the restore, and be recorded only after it.
         self.wait_for_writes(1);
         self.drop_writes_from(saved);
+    }
+
+    fn restart(&mut self, host: &str) {
+        self.site.run_on(&[host], "systemctl stop quorate && systemctl start quorate");
+        self.site.wait_until_ready(&self.hosts);
+    }
+
+    /// Each backup leaves a snapshot, and each start prunes the archive.
+    fn undo_after_restarts_and_backups(&mut self) {
+        let written = self.site.terminal.run("quorate put /app/key value --output json");
+        let written: Value = serde_json::from_str(&written).unwrap();
+        self.site.terminal.run("quorate delete /app/key && mkdir -p backups");
+        for _ in 0..self.random.usize(4..8) {
+            for host in self.hosts.clone() {
+                self.wait_for_writes(1);
+                self.site.terminal.run(&format!("quorate --server https://{host}:7181 backup --keep 1 backups"));
+            }
+            if self.random.bool() {
+                let host = self.random.choice(self.hosts.clone()).unwrap();
+                self.restart(&host);
+            }
+        }
+        for host in self.hosts.clone() {
+            self.restart(&host);
+        }
+        self.site.terminal.run(&format!("quorate undo /app --at {} --yes", written["stat"]["mzxid"]));
+        assert_eq!(self.site.terminal.run("quorate get /app/key").trim(), "value");
     }
 
     fn acknowledged(&self) -> Vec<String> {

@@ -72,3 +72,24 @@ async fn end_of_a_session_is_as_visible_as_the_session() {
     }
     assert!(operator.run("quorate events").contains("was asked by jwt:local/olga to delete the tenant shop"));
 }
+
+#[tokio::test]
+async fn session_that_ends_with_its_token_says_so() {
+    let files = AuthFiles::create();
+    let server = files.start_server();
+    let user = |options| User::new(&files, &server, options);
+    user("--subject olga --scope cluster:admin").run("quorate tenant create shop");
+    let operator = user("--subject sam --tenant shop --scope tenant:admin");
+    let hold =
+        |lock| format!("quorate lock {lock} --session-timeout 4s > held 2>&1 & until [ -s held ]; do sleep 0.05; done");
+    user("--subject ann --tenant shop --ttl 1s").run(&hold("/expired"));
+    user("--subject bob --tenant shop").run(&format!("rm -f held; {}", hold("/revoked")));
+    operator.run("quorate token revoke --subject local/bob");
+    let member = user("--subject cleo --tenant shop");
+    for (lock, text) in [("/revoked", "its client's token was revoked"), ("/expired", "its client's token had expired")]
+    {
+        let events = format!("quorate events --path {lock}");
+        wait::until(text, async || operator.run(&events).contains(text)).await;
+        assert!(member.run(&events).contains(" expired\n"), "a member sees what the history shows");
+    }
+}

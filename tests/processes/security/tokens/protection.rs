@@ -74,7 +74,7 @@ const HTTP: &[(Method, &str, &str)] = &[
 /// Commands that look at the whole tree of the tenant.
 const SWEEPS: &[&str] = &[
     "quorate export / --ephemerals --partial",
-    "quorate search hush",
+    "quorate search hush || [ $? = 5 ]",
     "quorate tree / || [ $? = 5 ]",
     "quorate history -R /",
     "quorate du / -n 1000; quorate du /billing || true; quorate du /opened",

@@ -111,7 +111,7 @@ async fn only_operators_change_the_acls_that_concern_all_callers() {
             let grant = grant_in(&service.set_acl(path, acl).await.unwrap_err());
             assert!(grant.contains("jwt:test/service") && grant.contains("cluster:admin"), "{path} at {id}: {grant}");
         }
-        let in_multi = service.multi().add(service.set_acl(path, own.clone())).await.unwrap();
+        let in_multi = service.multi().add(service.set_acl(path, own.clone())).outcomes().await.unwrap();
         assert!(!in_multi.committed, "{path} at {id}");
         client(issuer.token(&SCOPES)).set_acl(path, Acl::open()).await.unwrap();
     }

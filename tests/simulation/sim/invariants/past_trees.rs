@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_replica::{ClientInput, Control, Delivery, Input, Order, Question, Replica, SpareMemory};
-use quorate_runtime::durable::LogReader;
+use quorate_runtime::durable::{LogReader, Span};
 use quorate_storage::SimDisk;
 use quorate_tree::{Tree, WalkItem};
 use quorate_types::{
@@ -56,7 +56,8 @@ impl PastTrees {
         let mut equal = 0;
         for (zxid, expected) in self.0.range(..=present) {
             let question = Question::Tree(whole_tree_at(*zxid));
-            let replay = match reader.replay(&question, &Arc::new(Caller::server()), None, present, |_| Ok(())) {
+            let span = Span { horizon_ms: i64::MIN, present };
+            let replay = match reader.replay(&question, &Arc::new(Caller::server()), None, span, |_| Ok(())) {
                 Err(error) if matches!(error.code(), Code::Compacted | Code::Unavailable) => continue,
                 replay => replay.unwrap(),
             };

@@ -215,7 +215,7 @@ impl Writer<'_> {
         if let Some(version_check) = self.version_check {
             multi = version_check.add_to(client, multi, CHANGES_MAX + 1);
         }
-        let reply = multi.await?;
+        let reply = multi.outcomes().await?;
         // The reply itself may have the zxid of a later state.
         let zxid = reply.results.iter().flatten().find_map(|result| match result {
             MultiResult::Created(created) => Some(created.stat.mzxid),

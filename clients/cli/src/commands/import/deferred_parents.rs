@@ -5,7 +5,7 @@
 use std::collections::HashSet;
 use std::iter::successors;
 
-use quorate_client::{Acl, AclEntry, Client, Consistency, Error, MultiReply, Perms, ReadResult, Reason};
+use quorate_client::{Acl, AclEntry, Client, Consistency, Error, Perms, ReadResult, Reason};
 
 use super::Existing;
 use super::leftovers::Leftovers;
@@ -135,7 +135,7 @@ impl Importer {
             multi = multi.add(self.client.set(path, data.clone()));
         }
         let reply = multi.add(self.client.set_acl(path, only_for_top(acl.clone().unwrap_or_default()))).await;
-        match reply.and_then(MultiReply::into_result) {
+        match reply {
             // Another client has deleted the znode.
             Err(error) if error.reason() == Reason::NoNode => Ok(()),
             result => result.map(drop),

@@ -104,7 +104,7 @@ async fn inspect(client: &Client, node: &ImportedZnode, is_parent: bool, overwri
     }
     // The check cannot hold, so nothing is written.
     let probe = if overwrites { client.multi().add(client.set(path, "")) } else { client.multi() };
-    let reply = probe.add(client.check(path).not_exists()).await?;
+    let reply = probe.add(client.check(path).not_exists()).outcomes().await?;
     let is_locked = overwrites && reply.first_failure() == Some(0);
     Ok(match reply.into_result() {
         Err(error) if node.acl.is_some() && error.message().contains(", and its import is unfinished") => {

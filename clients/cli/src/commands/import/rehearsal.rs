@@ -93,7 +93,7 @@ fn is_usual(client: &Client, path: &str) -> bool {
 
 /// Returns the error of a multi if it has one of these reasons. Fails if the servers have not decided.
 fn refusal(reply: Result<MultiReply, Error>, reasons: &[Reason]) -> Result<Option<Error>, Error> {
-    match reply.and_then(MultiReply::into_result) {
+    match reply {
         Err(error) if reasons.contains(&error.reason()) => Ok(Some(error)),
         Err(error) if error.is_retryable() => Err(Error::new(error.reason(), error.message())),
         // As intended; or the caller may not write, which the import itself reports.

@@ -489,7 +489,12 @@ impl State {
     fn fail_longest(&mut self, error: &Error, deferred: &mut Deferred) -> bool {
         let sent = self.calls.values_mut().filter(|call| matches!(call.progress, Progress::Sent));
         let Some(longest) = sent.max_by_key(|call| call.operation.encoded_len()) else { return false };
-        deferred.fail(longest, error.clone());
+        if error.is_foreign() || longest.reply_lost {
+            deferred.fail(longest, error.clone());
+        } else {
+            // The server itself has refused a message, so it would refuse the longest call, too.
+            deferred.finish(longest, Err(error.clone()));
+        }
         true
     }
 

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use quorate_sync::Mutex;
 use quorate_types::TenantName;
@@ -17,6 +17,10 @@ const IN_USE_S: u64 = 26 * 3_600;
 /// Maximum number of tokens whose use is recorded. Further ones work, but are not reported.
 const TOKENS_MAX: usize = 10_000;
 
+/// Time before its expiry from which a token is reported, unless that is more than this fraction of its lifetime.
+const NOTICE_MAX: Duration = Duration::from_secs(14 * 86_400);
+const NOTICE_DIVISOR: u32 = 5;
+
 /// Ordered so that the tokens of one caller follow each other, by expiry.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LongLivedToken {
@@ -25,6 +29,15 @@ pub struct LongLivedToken {
     /// `None` unless the token is for exactly one tenant.
     pub tenant: Option<TenantName>,
     pub expires: SystemTime,
+    pub lifetime: Duration,
+}
+
+impl LongLivedToken {
+    /// Whether it is time to replace the token.
+    #[must_use]
+    pub fn expires_soon(&self, now: SystemTime) -> bool {
+        self.expires < now + NOTICE_MAX.min(self.lifetime / NOTICE_DIVISOR)
+    }
 }
 
 /// When callers were admitted with one token, in seconds since the Unix epoch; 0 if never.
@@ -104,7 +117,7 @@ impl LongLivedTokens {
 
 #[cfg(test)]
 mod tests {
-    use std::time::{Duration, UNIX_EPOCH};
+    use std::time::UNIX_EPOCH;
 
     use super::*;
 
@@ -115,6 +128,17 @@ mod tests {
             subject: subject.to_owned(),
             tenant: None,
             expires: UNIX_EPOCH + Duration::from_secs(expires_s),
+            lifetime: Duration::from_secs(expires_s),
+        }
+    }
+
+    #[test]
+    fn notice_is_two_weeks_or_a_fifth_of_the_lifetime() {
+        const DAY_S: u64 = 86_400;
+        for (lifetime_days, last_quiet_day) in [(10, 8), (365, 351)] {
+            let token = token("a", lifetime_days * DAY_S);
+            let is_due = |now_s| token.expires_soon(UNIX_EPOCH + Duration::from_secs(now_s));
+            assert_eq!([0, 1].map(|later_s| is_due(last_quiet_day * DAY_S + later_s)), [false, true]);
         }
     }
 

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use quorate_replica::{Delivery, Order, WatchItem};
 use quorate_runtime::inbox::{Answer, DeliveryReceiver, RequestSender};
 use quorate_types::{
-    Caller, ChangeFilter, Code, Error, LocalOp, Names, Op, Path, ReadOp, Reply, Request, Response, Resume, StreamWatch,
-    Tag, WatchId, WatchOp, WatchScope, Zxid, path,
+    Caller, ChangeFilter, Code, Consistency, Error, LocalOp, Names, Op, Path, ReadOp, Reply, Request, Response, Resume,
+    StreamWatch, Tag, WatchId, WatchOp, WatchScope, Zxid, path,
 };
 
 use crate::convert::{ParsedRequest, unexpected_reply};
@@ -39,7 +39,7 @@ impl Directory {
     pub(super) fn open(router: &Router, call: Call, path: Path) -> Directory {
         let (sender, receiver) = router.handles.inbox.open_in(call.caller.tenant.as_ref(), Order::Fifo);
         receiver.set_origin(&call.origin);
-        let call = Call { traffic: None, ..call };
+        let call = Call { traffic: None, consistency: Consistency::Session, ..call };
         Directory { path, call, sender, receiver, next_tag: 1, answers: VecDeque::new(), watches: 1..1, watched: None }
     }
 

@@ -176,6 +176,7 @@ fn event(change: &ListedChange, freed: Freed<'_>, is_release: bool) -> ClusterEv
     };
     let (cause, text) = match is_release {
         true => ("released", format!("{what}: a request{by} removed the znode of session {holder}")),
+        false if change.author == Some(Author::Expiry) => ("expired", format!("{what}: session {holder} expired")),
         false => ("znode_deleted", format!("{what}: the znode of session {holder} was deleted{by}")),
     };
     ClusterEvent {

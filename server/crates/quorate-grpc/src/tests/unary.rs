@@ -32,7 +32,7 @@ async fn get_returns_data_stat_and_header() {
             request.op,
             LocalOp::Read { op: ReadOp::Get { path: Path::new("/a").unwrap() }, watch: false }.into()
         );
-        assert_eq!((request.session, request.consistency), (None, Consistency::Session));
+        assert_eq!((request.session, request.consistency), (None, Consistency::Linearizable));
         assert_eq!(request.deadline_ms, u64::MAX);
         let stat = Stat { mzxid: Zxid(5), version: -3, ..Stat::default() };
         driver.reply(tag, Zxid(6), Ok(Reply::Data { data: Some(Bytes::from_static(b"x")), stat }));

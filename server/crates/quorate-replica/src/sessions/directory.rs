@@ -14,6 +14,7 @@ use quorate_tree::{GradualMap, Session, Tree};
 use quorate_types::limits::{LISTED_EPHEMERALS_MAX, PAGE_BYTES_MAX, SESSIONS_PAGE_MAX};
 use quorate_types::{
     Caller, ClientStream, ListedSession, Origin, SessionClient, SessionId, SessionPage, SessionQuery, TenantId,
+    TokenEnd,
 };
 use quorate_zab::ConnectionId;
 
@@ -21,6 +22,7 @@ use super::table::SessionTable;
 use crate::context::Context;
 use crate::decision::{EndCause, proven_identity};
 use crate::messages::ToLeader;
+use crate::previous_release;
 
 /// Maximum number of clients that a learner reports in one tick: about 100 KiB.
 const REPORTED_MAX: usize = 1_000;
@@ -117,7 +119,7 @@ impl Directory {
             && let Source::Request(known_origin, known_caller) = &known.source
             && (known_origin.api, known_origin.address) == (origin.api, origin.address)
             && known_caller == caller
-            && known.client.stream != ClientStream::Closed
+            && known.client.stream == ClientStream::Open
         {
             known.seen_ms = seen_ms;
             return;
@@ -140,16 +142,24 @@ impl Directory {
     /// former stream has closed.
     pub(super) fn on_attached(&mut self, id: SessionId) {
         let Some(known) = self.clients.get_mut(&id).filter(|known| known.is_local()) else { return };
-        if known.is_reported_streamless || known.client.stream == ClientStream::Closed {
+        if known.is_reported_streamless || known.client.stream != ClientStream::Open {
             known.client.stream = ClientStream::Open;
             self.unreported.insert(id);
+        }
+    }
+
+    pub(super) fn on_token_ended(&mut self, id: SessionId, end: TokenEnd) {
+        if let Some(known) = self.clients.get_mut(&id).filter(|known| known.is_local()) {
+            known.client.stream = ClientStream::Refused(end);
         }
     }
 
     /// Notes that the last connection or stream of a session at this server has ended.
     pub(super) fn on_disconnected(&mut self, id: SessionId, cx: &Context) {
         let Some(known) = self.clients.get_mut(&id).filter(|known| known.is_local()) else { return };
-        known.client.stream = ClientStream::Closed;
+        if known.client.stream == ClientStream::Open {
+            known.client.stream = ClientStream::Closed;
+        }
         if cx.agreement.is_following() {
             self.unreported.insert(id);
         }
@@ -164,10 +174,11 @@ impl Directory {
         if self.unreported.is_empty() || !cx.agreement.is_following() {
             return;
         }
+        let of_leader = cx.agreement.zab.features_of(cx.agreement.leader());
         let report = |session| {
             let known = self.clients.get_mut(&session)?;
             let mut client = known.client.clone();
-            client.stream = known.stream(session, table);
+            client.stream = previous_release::stream_for(known.stream(session, table), of_leader);
             known.is_reported_streamless = client.stream == ClientStream::Absent;
             Some(ClientReport { session, idle_ms: cx.now_ms().saturating_sub_signed(known.seen_ms), client })
         };
@@ -192,9 +203,10 @@ impl Directory {
 
     pub(super) fn client(&self, id: SessionId) -> Option<SessionClient> {
         let mut client = self.clients.get(&id)?.client.clone();
-        if client.stream == ClientStream::Absent {
-            client.stream = ClientStream::Open;
-        }
+        client.stream = match client.stream {
+            ClientStream::Open | ClientStream::Absent => ClientStream::Open,
+            ClientStream::Closed | ClientStream::Refused(_) => ClientStream::Closed,
+        };
         Some(client)
     }
 
@@ -208,6 +220,8 @@ impl Directory {
         match known.stream(id, table) {
             ClientStream::Open => EndCause::ExpiredSilent,
             ClientStream::Closed => EndCause::ExpiredDisconnected,
+            ClientStream::Refused(TokenEnd::Expired) => EndCause::TokenExpired,
+            ClientStream::Refused(TokenEnd::Revoked) => EndCause::TokenRevoked,
             ClientStream::Absent => EndCause::ExpiredUnrenewed,
         }
     }

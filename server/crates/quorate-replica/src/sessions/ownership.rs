@@ -7,7 +7,9 @@
 //! the greatest grant of a session counts. An outbox with a lesser grant belongs to a connection that the client has
 //! left (`org.apache.zookeeper.server.quorum.LearnerHandler` revalidates sessions for the same reason).
 
-use quorate_types::{Code, Error, LocalOp, OutboxId, Reply, Request, Response, ServerId, SessionId, Tag, Zxid};
+use quorate_types::{
+    Code, Error, LocalOp, OutboxId, Reply, Request, Response, ServerId, SessionId, Tag, TokenEnd, Zxid,
+};
 use quorate_zab::ConnectionId;
 
 use super::table::{Grant, SessionOwner};
@@ -43,6 +45,10 @@ impl Sessions {
         self.table.add_listener(id, outbox);
         self.directory.on_attached(id);
         Ok(Reply::Session { id, timeout_ms })
+    }
+
+    pub(crate) fn on_token_ended(&mut self, session: SessionId, end: TokenEnd) {
+        self.directory.on_token_ended(session, end);
     }
 
     pub(crate) fn detach(&mut self, session: SessionId, outbox: OutboxId, cx: &Context) {

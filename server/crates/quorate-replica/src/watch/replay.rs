@@ -9,6 +9,9 @@
 //! **The rule.** Up to the point that the question names, the replay follows everything in the subtree. After it, it
 //! follows only what decides access: which znodes exist, their ACLs, and the tenants.
 //!
+//! Txns before the *horizon*, where the retention ends, only advance the excerpt. So a replay reveals no more than one
+//! that begins with a snapshot of that time.
+//!
 //! **An example.** A user asks for `/app` as it was last night. The replay loads its 1,500 znodes from a snapshot with
 //! a million, applies the changes of `/app` up to that time, and opens a view. Of the million txns since then, only one
 //! matters: it has removed a reader from `/app/secrets`, who therefore does not get that znode.
@@ -121,6 +124,8 @@ impl Question {
 pub enum Interruption {
     /// A restore or ZooKeeper has changed the subtree in this txn. Only a replay from a later snapshot can answer.
     Barrier(PastState),
+    /// The question is older than this state at the horizon.
+    Expired(PastState),
     UnknownTxn(UnknownTxn),
 }
 
@@ -132,6 +137,10 @@ pub struct Replay {
     history: ChangeHistory,
     /// The zxid at which the replay has begun.
     base: Zxid,
+    /// The horizon and the last state before it, until a txn has reached the horizon.
+    expired: Option<(i64, PastState)>,
+    /// Whether the log before `base` exists, but could not be read.
+    follows_damage: bool,
     /// Whether the last restore of a tenant concerns the subtree.
     is_restore_inside: bool,
     /// Set once the replay has passed the point of the question.
@@ -152,11 +161,24 @@ struct Past {
 impl Replay {
     /// Begins with the excerpt of a snapshot, for the [scope](Question::scope) of the question.
     #[must_use]
-    pub fn new(question: Question, caller: Arc<Caller>, excerpt: Excerpt) -> Replay {
-        let base = excerpt.tree().applied();
-        let mut history = ChangeHistory::new(base, HISTORY_BYTES);
-        history.limit_rollbacks_to(PastState { zxid: base, time_ms: excerpt.tree().last_time_ms() });
-        Replay { question, caller, excerpt, history, base, is_restore_inside: false, past: None }
+    pub fn new(question: Question, caller: Arc<Caller>, excerpt: Excerpt, horizon_ms: i64) -> Replay {
+        let base = PastState { zxid: excerpt.tree().applied(), time_ms: excerpt.tree().last_time_ms() };
+        Replay {
+            question,
+            caller,
+            excerpt,
+            history: history_from(base),
+            base: base.zxid,
+            expired: Some((horizon_ms, base)),
+            follows_damage: false,
+            is_restore_inside: false,
+            past: None,
+        }
+    }
+
+    /// Lets a list of changes say that there are earlier ones. The request for those then fails.
+    pub fn mark_after_damage(&mut self) {
+        self.follows_damage = true;
     }
 
     /// The memory of the subtree, which has no limit of its own.
@@ -185,6 +207,14 @@ impl Replay {
         if self.is_barrier(&txn) {
             return Err(Interruption::Barrier(PastState { zxid, time_ms: txn.time_ms }));
         }
+        if let Some((horizon_ms, state)) = &mut self.expired
+            && txn.time_ms < *horizon_ms
+        {
+            *state = PastState { zxid, time_ms: txn.time_ms };
+            self.excerpt.apply(zxid, &txn);
+            return Ok(());
+        }
+        self.pass_horizon().map_err(Interruption::Expired)?;
         self.pass_point_before(zxid, txn.time_ms);
         let mut changes = self.excerpt.apply(zxid, &txn);
         for change in self.excerpt.tree().acl_changes() {
@@ -200,6 +230,17 @@ impl Replay {
             let changes = TxnChanges::new(zxid, txn.time_ms, at_their_indexes(changes, zxid, &txn));
             self.history.push(TxnChanges { author: txn.author.as_ref(), ..changes });
         }
+        Ok(())
+    }
+
+    /// Begins the history at the last expired state. Fails with that state if the question is older.
+    fn pass_horizon(&mut self) -> Result<(), PastState> {
+        let Some((_, state)) = self.expired.take() else { return Ok(()) };
+        if !self.question.is_begun_from(state) {
+            return Err(state);
+        }
+        self.base = state.zxid;
+        self.history = history_from(state);
         Ok(())
     }
 
@@ -257,9 +298,10 @@ impl Replay {
     /// of changes, each page is a reply.
     pub fn answer(mut self, mut deliver: impl FnMut(Delivery) -> bool) {
         let zxid = self.excerpt.tree().applied();
-        let failed = match self.question.clone() {
-            Question::Tree(request) => self.send_tree(&request, &mut deliver),
-            Question::Changes { query, .. } => self.send_changes(query, &mut deliver),
+        let failed = match (self.pass_horizon(), self.question.clone()) {
+            (Err(oldest), question) => Err(question.too_old(oldest)),
+            (Ok(()), Question::Tree(request)) => self.send_tree(&request, &mut deliver),
+            (Ok(()), Question::Changes { query, .. }) => self.send_changes(query, &mut deliver),
         };
         if let Err(error) = failed {
             deliver(Delivery::Reply { tag: TAG, zxid, response: Err(error) });
@@ -295,7 +337,7 @@ impl Replay {
         let tree = self.excerpt.tree();
         loop {
             let (mut page, _) = self.history.changes_of(&query, &self.caller, tree)?;
-            page.is_cut_short &= page.since > self.base;
+            page.is_cut_short &= page.since > self.base || self.follows_damage;
             let next_before = page.next_before;
             let response = Ok(Reply::History(page.into()));
             let is_wanted = deliver(Delivery::Reply { tag: TAG, zxid: tree.applied(), response });
@@ -323,6 +365,12 @@ impl Past {
             self.deleted_with.insert(path.clone(), acl.clone());
         }
     }
+}
+
+fn history_from(state: PastState) -> ChangeHistory {
+    let mut history = ChangeHistory::new(state.zxid, HISTORY_BYTES);
+    history.limit_rollbacks_to(state);
+    history
 }
 
 /// Fills the gaps between some changes of a txn with its other changes, without their data. So each change has the

@@ -178,7 +178,8 @@ impl TreeStream {
                     nodes.push(node);
                 }
             } else if self.progress.has_top {
-                self.progress.unreadable += 1;
+                // Nobody misses the znodes of other tenants, or the servers' own.
+                self.progress.unreadable += u64::from(is_visible && !quorate_tree::is_registry(&node.path));
                 self.progress.past.skip_below(&node.path, traversal);
             } else {
                 let detail = "streaming a tree requires READ on its top znode";

@@ -30,6 +30,11 @@ pub enum Observation {
     ProcessBusy {
         ms: u64,
     },
+    /// The disk is full, or too many files are open.
+    WritesStopped,
+    WritesResumed {
+        stopped_ms: u64,
+    },
     LinkLost {
         peer: ServerId,
     },
@@ -51,6 +56,7 @@ impl Observation {
             | Observation::StartedAfterCrash
             | Observation::StartedAfterRepair => "started",
             Observation::ProcessPaused { .. } | Observation::ProcessBusy { .. } => "stalled",
+            Observation::WritesStopped | Observation::WritesResumed { .. } => "disk",
             Observation::LinkLost { .. } | Observation::PeerNotRunning { .. } | Observation::LinkBack { .. } => "link",
         }
     }
@@ -71,6 +77,7 @@ impl Observation {
             Observation::StartedEmpty
                 | Observation::StartedAfterShutdown
                 | Observation::StartedAfterRepair
+                | Observation::WritesStopped
                 | Observation::LinkLost { .. }
                 | Observation::PeerNotRunning { .. }
         )
@@ -90,6 +97,12 @@ impl fmt::Display for Observation {
                 write!(f, "did not run for {}: its process or machine was paused, or got no CPU time", Elapsed(ms))
             }
             Observation::ProcessBusy { ms } => write!(f, "was too busy to answer for {}", Elapsed(ms)),
+            Observation::WritesStopped => {
+                f.write_str("stopped accepting writes: its disk is full, or it has too many open files")
+            }
+            Observation::WritesResumed { stopped_ms } => {
+                write!(f, "has room for writes again, after {}", Elapsed(stopped_ms))
+            }
             Observation::LinkLost { peer } => write!(f, "lost its link to server {peer}"),
             Observation::PeerNotRunning { peer } => {
                 write!(f, "found that server {peer} is not running: its host refuses connections")
@@ -130,6 +143,28 @@ impl PauseDetector {
 pub(super) fn thread_cpu_ms() -> u64 {
     let time = clock_gettime(ClockId::ThreadCPUTime);
     time.tv_sec.cast_unsigned() * 1_000 + time.tv_nsec.cast_unsigned() / 1_000_000
+}
+
+/// Follows whether the disk is full.
+#[derive(Default)]
+pub(crate) struct DiskObserver {
+    full_since_ms: Option<u64>,
+}
+
+impl DiskObserver {
+    pub(crate) fn on_status(&mut self, is_full: bool, now_ms: u64) -> Option<Observation> {
+        match (self.full_since_ms, is_full) {
+            (None, true) => {
+                self.full_since_ms = Some(now_ms);
+                Some(Observation::WritesStopped)
+            }
+            (Some(since_ms), false) => {
+                self.full_since_ms = None;
+                Some(Observation::WritesResumed { stopped_ms: now_ms - since_ms })
+            }
+            (None, false) | (Some(_), true) => None,
+        }
+    }
 }
 
 /// Follows the links that have been up. Peers that start later than this server are no news.

@@ -110,8 +110,10 @@ fn predicate(session: &EndedSession) -> String {
         EndCause::ClosedByOwner => "was closed by its owner".to_owned(),
         EndCause::EndedByOperator(operator) => format!("was ended by {}", describe_operator(operator)),
         EndCause::ExpiredDisconnected => expired("its connection had closed"),
+        EndCause::TokenExpired => expired("its client's token had expired"),
+        EndCause::TokenRevoked => expired("its client's token was revoked"),
         EndCause::ExpiredSilent => expired("its connection was open, but silent"),
-        EndCause::ExpiredUnrenewed => expired("its client, which keeps no stream open, sent no keep-alive"),
+        EndCause::ExpiredUnrenewed => expired("its client, which keeps no stream open, sent no valid keep-alive"),
         EndCause::ExpiredServerLost => {
             expired("the leader had lost the client's server, and the client reached no other")
         }

@@ -183,7 +183,7 @@ fn manual_has_each_cause_once() {
     let mut documented: Vec<&str> = cells.flat_map(|cell| cell.split("`, `")).collect();
     documented.sort_unstable();
     // These are only found when an operator asks.
-    let mut all: Vec<&str> = causes().chain(["released", "znode_deleted", "unknown"]).collect();
+    let mut all: Vec<&str> = causes().chain(["released", "expired", "znode_deleted", "unknown"]).collect();
     all.sort_unstable();
     assert_eq!(documented, all);
 }

@@ -6,7 +6,7 @@ use std::task::{Context, Poll, Wake};
 use quorate_net::connections::connection::Connection;
 use quorate_net::flow::Account;
 use quorate_replica::Delivery;
-use quorate_types::{Op, OutboxId, Request, Tag, TenantName};
+use quorate_types::{Op, OutboxId, Request, Tag, TenantName, TokenEnd};
 
 use super::{ClientItem, Closed, Handover, Shared};
 use crate::client_origin::ClientOrigin;
@@ -117,6 +117,12 @@ impl DeliveryReceiver {
         if is_unheard != self.delivery_queue.is_unheard() {
             self.delivery_queue.set_unheard(is_unheard);
         }
+    }
+
+    /// Says that the connection is about to be closed because of its token. If the attached session then expires, its
+    /// event has that cause.
+    pub fn set_token_end(&self, end: TokenEnd) {
+        self.delivery_queue.token_end.get_or_init(|| end);
     }
 
     /// Moves the outbox to the queue of a tenant. Must be called at most once, when the outbox has had at least one

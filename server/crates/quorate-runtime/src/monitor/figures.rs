@@ -140,7 +140,8 @@ pub(super) fn of(handles: &Handles, history_ms: u64) -> v1::ServerFigures {
         token_issuers: handles.monitor.tokens.issuers(uptime_ms),
         expiring_tokens: handles.monitor.tokens.expiring(),
         history_since_ms: Some(status.history_time_ms),
-        disk_history_since_ms: handles.disk_history.since_ms(),
+        disk_history_since_ms: handles.disk_history.reach().since_ms,
+        disk_history_damaged: handles.disk_history.reach().is_damaged,
         last_election: handles.events.last_election(handles.clock.now()),
     }
 }

@@ -1,13 +1,10 @@
 //! `Tokens`: whose tokens this server accepts, and which long-lived ones expire soon.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use quorate_auth::{Authenticator, IssuerKeys, LongLivedToken};
 use quorate_proto::v1;
 use quorate_sync::Mutex;
-
-/// Time before its expiry from which a token is reported.
-const NOTICE: Duration = Duration::from_secs(14 * 86_400);
 
 /// Maximum number of reported tokens. A longer list would hide the other problems.
 const REPORTED_MAX: usize = 20;
@@ -27,7 +24,7 @@ impl Tokens {
             *self.issuers.lock() = Some((current, uptime_ms));
         }
         let expiring = authenticator.tokens_in_use().into_iter();
-        let expiring = expiring.take_while(|token| token.expires < SystemTime::now() + NOTICE);
+        let expiring = expiring.filter(|token| token.expires_soon(SystemTime::now()));
         *self.expiring.lock() = expiring.take(REPORTED_MAX).map(describe_token).collect();
     }
 
@@ -46,7 +43,7 @@ fn describe_issuer(IssuerKeys { name, issuer, keys, allows_long_lived }: IssuerK
     v1::TokenIssuer { name, issuer, has_remote_keys: keys.is_none(), keys: keys.unwrap_or_default(), allows_long_lived }
 }
 
-fn describe_token(LongLivedToken { expires, subject, tenant }: LongLivedToken) -> v1::ExpiringToken {
+fn describe_token(LongLivedToken { expires, subject, tenant, .. }: LongLivedToken) -> v1::ExpiringToken {
     let expires_ms = expires.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64;
     v1::ExpiringToken { subject, tenant: tenant.map(|name| name.to_string()).unwrap_or_default(), expires_ms }
 }

@@ -247,7 +247,7 @@ pub struct Settings {
     #[arg(long, env = "QUORATE_HISTORY_BYTES", value_name = "SIZE")]
     pub history_bytes: Option<Size>,
 
-    /// Record who has made each txn; set the same value on all servers [default: false]
+    /// Record who has made each txn; set the same value on all servers [default: true]
     #[arg(long, env = "QUORATE_RECORD_AUTHORS", num_args = 0..=1, default_missing_value = "true", value_name = "BOOL")]
     pub record_authors: Option<bool>,
 
@@ -263,7 +263,7 @@ pub struct Settings {
     #[arg(long, env = "QUORATE_SNAPSHOT_BYTES", value_name = "SIZE")]
     pub snapshot_bytes: Option<Size>,
 
-    /// Keep the log for this time, such as 12h or 3d, so that users can read and undo changes that old [default: off]
+    /// Time for which users can read and undo changes from the log, such as 12h; or off [default: 3d]
     #[arg(long, env = "QUORATE_LOG_RETENTION", value_name = "TIME")]
     pub log_retention: Option<String>,
 

@@ -175,7 +175,8 @@ mod tests {
                 snapshots_kept,
                 retention: Retention::default(),
             };
-            assert_eq!(limits(Settings::default(), total_mib * MIB), Ok(expected), "{total_mib} MiB");
+            let settings = Settings { log_retention: Some("off".to_owned()), ..Settings::default() };
+            assert_eq!(limits(settings, total_mib * MIB), Ok(expected), "{total_mib} MiB");
         };
         check(16, 1, 2_048, 1, 2);
         check(64, 1, 8_192, 4, 2);

@@ -42,7 +42,8 @@ pub(super) fn start(config: &Config, tasks: &Tasks) -> Result<Running, StartErro
     let dir = snapshots.dir().clone();
     let disk = Disk::start(log, snapshots, &handles.inbox, &handles.metrics).map_err(StartError::Thread)?;
     tasks.spawn_until_stop(handles.metrics.volume.clone().keep_fresh(config.data_dir.clone()));
-    tasks.spawn_until_stop(DiskHistory::start(Arc::clone(&handles), reader, disk_limits.retention));
+    let last_txn_ms = replica.status().last_txn_ms;
+    tasks.spawn_until_stop(DiskHistory::start(Arc::clone(&handles), reader, disk_limits.retention, last_txn_ms));
     Ok(Running { handles, replica, disk, snapshots: dir, disk_limits })
 }
 

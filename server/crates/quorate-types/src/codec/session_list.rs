@@ -5,7 +5,7 @@ use bytes::BufMut;
 
 use crate::codec::members::decode_server_id;
 use crate::codec::{DecodeError, Reader, put_option_u64, put_text};
-use crate::{ClientStream, ListedSession, SessionClient, SessionId, SessionPage, SessionQuery, TenantName};
+use crate::{ClientStream, ListedSession, SessionClient, SessionId, SessionPage, SessionQuery, TenantName, TokenEnd};
 
 /// Minimum length of a listed session: its id, its timeout and its age.
 const SESSION_BYTES_MIN: usize = 8 + 4 + 8;
@@ -86,6 +86,8 @@ pub fn put_client(out: &mut Vec<u8>, client: &SessionClient) {
         ClientStream::Open => 0,
         ClientStream::Closed => 1,
         ClientStream::Absent => 2,
+        ClientStream::Refused(TokenEnd::Expired) => 3,
+        ClientStream::Refused(TokenEnd::Revoked) => 4,
     });
     for text in [api, address, caller] {
         put_text(out, text);
@@ -98,6 +100,8 @@ pub fn read_client(reader: &mut Reader) -> Result<SessionClient, DecodeError> {
         0 => ClientStream::Open,
         1 => ClientStream::Closed,
         2 => ClientStream::Absent,
+        3 => ClientStream::Refused(TokenEnd::Expired),
+        4 => ClientStream::Refused(TokenEnd::Revoked),
         _ => return Err(DecodeError::Invalid("stream of a client")),
     };
     Ok(SessionClient { server, stream, api: reader.text()?, address: reader.text()?, caller: reader.text()? })

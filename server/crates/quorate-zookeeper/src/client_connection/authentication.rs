@@ -270,6 +270,9 @@ impl<I: AsyncRead + AsyncWrite + Unpin> ClientConnection<I> {
         let Poll::Ready(reason) = credentials.poll_end(published, &mut self.caller, cx) else {
             return Ok(());
         };
+        if let Some(end) = credentials.token_end(published, &self.caller) {
+            self.receiver.set_token_end(end);
+        }
         if self.allow_log(reason) {
             tracing::info!(peer = %self.registration.peer(), reason, "connection closed: its credentials have ended");
         }

@@ -346,7 +346,7 @@ fn too_large_message_fails_only_the_longest_call() {
     harness.queue_read("/unsent", 1);
     let too_large = Error::new(Reason::TooLarge, "the message is too large");
     harness.state.end_refused_stream(&too_large, &mut Deferred::default());
-    assert_eq!(harness.outcome(long), Some(Err((Reason::TooLarge, true))));
+    assert_eq!(harness.outcome(long), Some(Err((Reason::TooLarge, false))));
     assert_eq!(harness.send(), ["/short", "/read", "/unsent"]);
     let malformed = Error::new(Reason::BadArguments, "the message is malformed");
     harness.state.end_refused_stream(&malformed, &mut Deferred::default());

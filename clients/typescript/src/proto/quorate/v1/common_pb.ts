@@ -558,7 +558,7 @@ export const RoleSchema: GenEnum<Role> = /*@__PURE__*/
  */
 export enum Consistency {
   /**
-   * The same as SESSION.
+   * LINEARIZABLE. But SESSION for a read that has a `min_zxid`, and on a Channel.
    *
    * @generated from enum value: CONSISTENCY_UNSPECIFIED = 0;
    */

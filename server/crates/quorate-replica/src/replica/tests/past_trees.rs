@@ -265,7 +265,7 @@ impl Run {
             Question::Changes { .. } => decode(&snapshots[0]),
         };
         let base = excerpt.tree().applied();
-        let mut replay = Replay::new(question.clone(), Arc::new(caller.clone()), excerpt);
+        let mut replay = Replay::new(question.clone(), Arc::new(caller.clone()), excerpt, i64::MIN);
         for frame in self.server.log.iter().filter(|frame| frame.zxid() > base) {
             replay.push(frame).map_err(|_| Code::Compacted)?;
         }

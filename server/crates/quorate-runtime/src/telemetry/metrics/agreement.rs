@@ -10,7 +10,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::{Registry, Unit};
 use quorate_sync::Mutex;
-use quorate_types::Role;
+use quorate_types::{Role, ServerId};
 
 use super::histogram_of_seconds;
 
@@ -26,6 +26,11 @@ struct RoleLabel {
     role: &'static str,
 }
 
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct ServerLabel {
+    server: u8,
+}
+
 pub struct AgreementMetrics {
     roles: [Gauge; ROLES.len()],
     elections: Counter,
@@ -33,6 +38,9 @@ pub struct AgreementMetrics {
     terms_led: Counter,
     commit_seconds: Histogram,
     pub(crate) silence_limit_seconds: Gauge<f64, AtomicU64>,
+    lag_seconds: Family<ServerLabel, Gauge<f64, AtomicU64>>,
+    /// The servers in `lag_seconds`.
+    learners: Mutex<Vec<ServerId>>,
     /// Start of the current leadership; `None` if this server does not lead.
     leads_since: Mutex<Option<Instant>>,
 }
@@ -48,8 +56,13 @@ impl AgreementMetrics {
         let help = "Time after which a silent server counts as lost";
         let silence_limit_seconds = Gauge::default();
         registry.register_with_unit("silence_limit", help, Unit::Seconds, silence_limit_seconds.clone());
+        let help = "On the leader: for how long each other server has lacked a committed txn";
+        let lag_seconds = Family::default();
+        registry.register_with_unit("learner_lag", help, Unit::Seconds, lag_seconds.clone());
         AgreementMetrics {
             silence_limit_seconds,
+            lag_seconds,
+            learners: Mutex::default(),
             roles: ROLES.map(|(_, role)| roles.get_or_create(&RoleLabel { role }).clone()),
             elections,
             election_seconds: histogram_of_seconds(
@@ -76,6 +89,19 @@ impl AgreementMetrics {
         if current != Role::Leading {
             *self.leads_since.lock() = None;
         }
+    }
+
+    /// Replaces all lags. A scrape meanwhile misses no server that stays.
+    pub(crate) fn set_lags(&self, lags_ms: &[(ServerId, u64)]) {
+        for (server, lag_ms) in lags_ms {
+            self.lag_seconds.get_or_create(&ServerLabel { server: server.0 }).set(*lag_ms as f64 / 1000.0);
+        }
+        let present: Vec<ServerId> = lags_ms.iter().map(|(server, _)| *server).collect();
+        let mut learners = self.learners.lock();
+        for gone in learners.iter().filter(|server| !present.contains(server)) {
+            self.lag_seconds.remove(&ServerLabel { server: gone.0 });
+        }
+        *learners = present;
     }
 
     pub(crate) fn election_started(&self) {

@@ -10,19 +10,21 @@ use quorate_storage::{RealDisk, Volume};
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// Both values are 0 for a volume without a fixed size. Clones share their values.
+/// The size and the free space are 0 for a volume without a fixed size. Clones share their values.
 #[derive(Clone, Default)]
 pub struct VolumeMetrics {
     capacity: Gauge<u64, AtomicU64>,
     available: Gauge<u64, AtomicU64>,
+    pub(crate) archive: Gauge<u64, AtomicU64>,
 }
 
 impl VolumeMetrics {
     pub(super) fn register(registry: &mut Registry) -> VolumeMetrics {
         let metrics = VolumeMetrics::default();
-        let VolumeMetrics { capacity, available } = metrics.clone();
+        let VolumeMetrics { capacity, available, archive } = metrics.clone();
         registry.register_with_unit("disk_capacity", "Size of the data directory's volume", Unit::Bytes, capacity);
         registry.register_with_unit("disk_available", "Free space on this volume", Unit::Bytes, available);
+        registry.register_with_unit("disk_archive", "Size of the archive, which gives way", Unit::Bytes, archive);
         metrics
     }
 
