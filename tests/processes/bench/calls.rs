@@ -30,10 +30,10 @@ const CALLS: [(&str, Option<f64>, f64); 4] = [
 /// Number of requests in the warm-up, whose rate tells how many requests fill a run.
 const WARM_UP_REQUESTS: u64 = 5_000;
 
-struct Service {
-    pid: u32,
+pub(crate) struct Service {
+    pub(crate) pids: Vec<u32>,
     /// In the order of [`CALLS`].
-    requests: [Request; 4],
+    pub(crate) requests: [Request; 4],
 }
 
 /// Returns the panels of the comparison with etcd, without TLS and tokens.
@@ -68,21 +68,25 @@ fn compare(plan: &Plan, floor: &Path, etcd: Option<&Path>, is_secure: bool) -> [
     let etcd = etcd.map(|program| Etcd::start(program, &dir.path().join("etcd"), certificate));
 
     let mut services = vec![
-        Service::like_quorate(server.pid(), endpoint(server.address("http")), endpoint(server.address("grpc"))),
-        Service::like_quorate(floor.id().unwrap(), endpoint(&address), endpoint(&address)),
+        Service::like_quorate(vec![server.pid()], endpoint(server.address("http")), endpoint(server.address("grpc"))),
+        Service::like_quorate(vec![floor.id().unwrap()], endpoint(&address), endpoint(&address)),
     ];
-    services.extend(etcd.iter().map(|etcd| Service { pid: etcd.pid(), requests: etcd.sets_and_gets(PATH) }));
+    let serializable = true;
+    services.extend(
+        etcd.iter().map(|etcd| Service { pids: vec![etcd.pid()], requests: etcd.sets_and_gets(PATH, serializable) }),
+    );
     alternate(plan, &services)
 }
 
-fn alternate(plan: &Plan, services: &[Service]) -> [Vec<Speed>; 4] {
+/// Returns for each of [`CALLS`] the medians of each service.
+pub(crate) fn alternate(plan: &Plan, services: &[Service]) -> [Vec<Speed>; 4] {
     let mut runs = CALLS.map(|_| vec![Vec::<Speed>::new(); services.len()]);
     // The first round is the warm-up.
     for _ in 0..=plan.rounds {
         for (call, runs) in runs.iter_mut().enumerate() {
             for (service, runs) in services.iter().zip(runs) {
                 let count = runs.last().map(|last| (last.rate * plan.duration.as_secs_f64()) as u64);
-                runs.push(service.requests[call].repeat(count.unwrap_or(WARM_UP_REQUESTS), service.pid));
+                runs.push(service.requests[call].repeat(count.unwrap_or(WARM_UP_REQUESTS), &service.pids));
             }
         }
     }
@@ -117,7 +121,7 @@ fn report(speeds: &[Vec<Speed>; 4], condition: &str, table: &mut Table) {
 }
 
 impl Service {
-    fn like_quorate(pid: u32, http: Endpoint<'_>, grpc: Endpoint<'_>) -> Service {
+    pub(crate) fn like_quorate(pids: Vec<u32>, http: Endpoint<'_>, grpc: Endpoint<'_>) -> Service {
         let path = format!("/v1/znodes{PATH}");
         let set = v1::SetDataRequest { path: PATH.into(), data: Some(payload()), ..v1::SetDataRequest::default() };
         let requests = [
@@ -126,6 +130,6 @@ impl Service {
             grpc.grpc("/quorate.v1.ZnodeService/SetData", &set),
             grpc.grpc("/quorate.v1.ZnodeService/Get", &v1::GetRequest { path: PATH.into(), options: None }),
         ];
-        Service { pid, requests }
+        Service { pids, requests }
     }
 }

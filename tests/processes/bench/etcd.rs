@@ -39,7 +39,7 @@ struct Put {
 struct Range {
     #[prost(string, tag = "1")]
     key: String,
-    /// Lets a server answer from its own state, as those of Quorate and ZooKeeper do.
+    /// Lets a server answer from its own state, as a `session` read of Quorate does.
     #[prost(bool, tag = "7")]
     serializable: bool,
 }
@@ -47,23 +47,60 @@ struct Range {
 impl<'a> Etcd<'a> {
     /// With a certificate, the server demands TLS and tokens.
     pub(crate) fn start(program: &Path, dir: &Path, certificate: Option<&'a Certificate>) -> Etcd<'a> {
+        let mut etcd = Etcd::spawn(program, dir, certificate, &[free_address().to_string()], 0);
+        etcd.wait_until_serving();
+        etcd.token = certificate.map(|_| etcd.enable_tokens());
+        etcd
+    }
+
+    /// Starts a cluster. A follower comes first.
+    pub(crate) fn start_three(program: &Path, dir: &Path) -> [Etcd<'a>; 3] {
+        let peers = [(); 3].map(|()| free_address().to_string());
+        let mut members = [0, 1, 2].map(|at| Etcd::spawn(program, &dir.join(format!("etcd-{at}")), None, &peers, at));
+        members.iter_mut().for_each(Etcd::wait_until_serving);
+        members.sort_by_cached_key(Etcd::leads);
+        members
+    }
+
+    fn spawn(
+        program: &Path,
+        dir: &Path,
+        certificate: Option<&'a Certificate>,
+        peers: &[String],
+        at: usize,
+    ) -> Etcd<'a> {
         let [grpc_address, http_address] = [(); 2].map(|()| free_address().to_string());
         let scheme = if certificate.is_some() { "https" } else { "http" };
         let [grpc, http] = [&grpc_address, &http_address].map(|address| format!("{scheme}://{address}"));
         let mut command = Command::new(program);
-        let peer = format!("http://{}", free_address());
+        let peer = format!("http://{}", peers[at]);
+        let cluster: Vec<String> = peers.iter().enumerate().map(|(at, peer)| format!("{at}=http://{peer}")).collect();
         command.args(["--listen-client-urls", &grpc, "--advertise-client-urls", &grpc]);
-        command.args(["--listen-client-http-urls", &http, "--initial-cluster", &format!("default={peer}")]);
+        command.args([
+            "--listen-client-http-urls",
+            &http,
+            "--initial-cluster",
+            &cluster.join(","),
+            "--name",
+            &at.to_string(),
+        ]);
         command.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
         command.args(certificate.iter().flat_map(|files| ["--cert-file", &files.cert, "--key-file", &files.key]));
         let process = command.arg("--data-dir").arg(dir).stderr(Stdio::null()).kill_on_drop(true).spawn().unwrap();
-        let mut etcd = Etcd { process, grpc_address, http_address, certificate, token: None };
+        Etcd { process, grpc_address, http_address, certificate, token: None }
+    }
+
+    fn wait_until_serving(&mut self) {
         wait::until_blocking("the start of etcd", || {
-            assert_eq!(etcd.process.try_wait().unwrap(), None, "{} has ended", program.display());
-            etcd.post("/v3/kv/range", &json!({"key": BASE64_STANDARD.encode("/")})).send().ok()
+            assert_eq!(self.process.try_wait().unwrap(), None, "etcd has exited");
+            self.post("/v3/kv/range", &json!({"key": BASE64_STANDARD.encode("/")})).send().ok()
         });
-        etcd.token = certificate.map(|_| etcd.enable_tokens());
-        etcd
+    }
+
+    fn leads(&self) -> bool {
+        let status = self.post("/v3/maintenance/status", &json!({})).send().unwrap();
+        let status: Value = serde_json::from_slice(&status).unwrap();
+        status["leader"] == status["header"]["member_id"]
     }
 
     /// Returns a token of the default kind, which etcd only looks up.
@@ -78,14 +115,14 @@ impl<'a> Etcd<'a> {
     }
 
     /// Returns a set and a get over HTTP, and the same over gRPC.
-    pub(crate) fn sets_and_gets(&self, key: &str) -> [Request; 4] {
+    pub(crate) fn sets_and_gets(&self, key: &str, serializable: bool) -> [Request; 4] {
         let grpc = self.endpoint(&self.grpc_address);
         let encoded = BASE64_STANDARD.encode(key);
         [
             self.post("/v3/kv/put", &json!({"key": encoded, "value": BASE64_STANDARD.encode(payload())})),
-            self.post("/v3/kv/range", &json!({"key": encoded, "serializable": true})),
+            self.post("/v3/kv/range", &json!({"key": encoded, "serializable": serializable})),
             grpc.grpc("/etcdserverpb.KV/Put", &Put { key: key.into(), value: payload() }),
-            grpc.grpc("/etcdserverpb.KV/Range", &Range { key: key.into(), serializable: true }),
+            grpc.grpc("/etcdserverpb.KV/Range", &Range { key: key.into(), serializable }),
         ]
     }
 

@@ -86,9 +86,9 @@ impl Request {
         if is_success { Ok(output.stdout) } else { Err(log) }
     }
 
-    /// Sends the request about `count` times to the process `pid`. The first and the last tenth are not measured,
-    /// because connections open and close there.
-    pub(crate) fn repeat(&self, count: u64, pid: u32) -> Speed {
+    /// Sends the request about `count` times, and adds up the CPU time of `pids`. The first and the last tenth are not
+    /// measured, because connections open and close there.
+    pub(crate) fn repeat(&self, count: u64, pids: &[u32]) -> Speed {
         let clients = Concurrency::SERIAL.clients;
         let reply_bytes = self.send().unwrap().len() as u64;
         let count = count.next_multiple_of(10 * clients);
@@ -101,7 +101,7 @@ impl Request {
         let mut marks = Vec::new();
         for line in BufReader::new(h2load.stdout.take().unwrap()).lines().map(Result::unwrap) {
             if ["progress: 10% done", "progress: 90% done"].contains(&line.as_str()) {
-                marks.push((Instant::now(), ProcessStats::of(pid).cpu_micros));
+                marks.push((Instant::now(), pids.iter().map(|pid| ProcessStats::of(*pid).cpu_micros).sum::<u64>()));
             }
             report += &(line + "\n");
         }

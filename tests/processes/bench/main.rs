@@ -11,6 +11,7 @@
 //! | `load` | workloads, clients that run them, and the servers' CPU time during a workload |
 //! | `channel` | pipelined operations over `SessionService.Channel` |
 //! | `calls` | one operation per call, over gRPC and over REST, compared with the floor and etcd |
+//! | `follower_reads` | default reads at a follower, compared with etcd or with another build |
 //! | `h2load` | the load generator of that comparison |
 //! | `floor` | a server that gives constant answers |
 //! | `latency` | one client, one operation at a time, compared with the disk |
@@ -68,6 +69,7 @@ mod events;
 mod failover;
 mod flood;
 mod floor;
+mod follower_reads;
 mod h2load;
 mod latency;
 mod load;
@@ -107,6 +109,8 @@ enum Group {
     Channel,
     /// Unary gRPC and REST, compared with etcd and with a server that gives constant answers.
     Calls,
+    /// Default reads at a follower of three servers, compared with etcd.
+    Followers,
     /// Writes of one client, compared with the disk.
     Latency,
     /// A million znodes: load, memory, snapshot, restart.
@@ -197,7 +201,7 @@ struct Arguments {
     /// The bursts that the group `bursts` runs; with `--against`, on both programs [default: all but `ten-million`].
     #[arg(long, value_delimiter = ',', value_name = "NAME,..")]
     burst: Vec<Burst>,
-    /// The program of etcd, with which the groups `calls`, `locks` and `sse` compare.
+    /// The program of etcd, with which the groups `calls`, `followers`, `locks` and `sse` compare.
     #[arg(long, value_name = "PROGRAM")]
     etcd: Option<PathBuf>,
     /// An optimized build of `floor.rs`, in case the benchmark is not optimized [default: the benchmark's program].
@@ -272,7 +276,10 @@ fn main() {
         if is_selected(Group::Threads) {
             threads::measure(&plan, arguments.against.as_deref(), &mut table).await;
         }
-        if arguments.groups.iter().all(|group| matches!(group, Group::Bursts | Group::Threads)) {
+        if is_selected(Group::Followers) {
+            follower_reads::measure(&plan, arguments.etcd.as_deref(), arguments.against.as_deref(), &mut table).await;
+        }
+        if arguments.groups.iter().all(|group| matches!(group, Group::Bursts | Group::Threads | Group::Followers)) {
             return;
         }
         if let Some(against) = &arguments.against {

@@ -78,8 +78,8 @@ pub(crate) async fn measure(plan: &Plan, table: &mut Table) {
 pub(crate) async fn measure_authors(plan: &Plan, table: &mut Table) {
     let dir = tempfile::tempdir_in(&plan.dir).unwrap();
     let (auth_file, token) = create_issuer(dir.path());
-    let with_authors = super::start(plan, "with-authors", &["--auth", &auth_file, "--record-authors"]);
-    let without_authors = super::start(plan, "without-authors", &["--auth", &auth_file]);
+    let with_authors = super::start(plan, "with-authors", &["--auth", &auth_file]);
+    let without_authors = super::start(plan, "without-authors", &["--auth", &auth_file, "--record-authors=false"]);
     let targets = [with_authors, without_authors].map(|server| Target { server, token: Some(token.clone()) });
     for target in &targets {
         target.client(Access::Unary).create(PATH, payload()).await.unwrap();

@@ -20,7 +20,7 @@ const DELETED: u32 = 1_500;
 const HEARTBEATS: u64 = 4_400_000;
 
 pub(crate) async fn measure(plan: &Plan, table: &mut Table) {
-    let server = super::start(plan, "undo-from-disk", &["--log-retention", "3d", "--record-authors"]);
+    let server = super::start(plan, "undo-from-disk", &[]);
     let client = Client::builder().addresses([server.address("grpc")]).build();
     let tops = client.multi().add(client.create("/app", "")).add(client.create("/beat", ""));
     let multi = (0..DELETED).fold(tops, |multi, number| multi.add(client.create(format!("/app/{number}"), payload())));
