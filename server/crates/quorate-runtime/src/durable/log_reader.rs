@@ -307,8 +307,9 @@ fn bases_of<D: Disk>(log: &StoredLog<D>) -> Bases {
         };
         let Ok((time_ms, timeline)) = time_and_timeline(&chunk) else { continue };
         // A time from a clock that was behind would make all that came before seem expired.
-        let time_ms = time_ms.max(std::mem::replace(&mut previous_ms, time_ms));
-        bases.usable.push(Base { zxid, time_ms, bytes, follows_restore: false });
+        let follows_break = time_ms < previous_ms;
+        bases.usable.push(Base { zxid, time_ms: time_ms.max(previous_ms), bytes, follows_break });
+        previous_ms = time_ms;
         bases.timelines.push(timeline.map(|timeline| timeline.id));
     }
     bases
@@ -331,11 +332,11 @@ fn first_timeline<D: Disk>(log: &StoredLog<D>) -> Option<(TimelineId, i64)> {
 /// A restore of the whole state begins a new timeline. Of a tenant, only the last restore matters.
 fn mark_restores(bases: &mut [Base], timelines: &[Option<TimelineId>], tenants: Option<&Tenants>) {
     for (base, pair) in bases.iter_mut().skip(1).zip(timelines.windows(2)) {
-        base.follows_restore = pair[0] != pair[1];
+        base.follows_break |= pair[0] != pair[1];
     }
     for restore in tenants.into_iter().flat_map(Tenants::iter).filter_map(TenantRecord::last_restore) {
         if let Some(base) = bases.iter_mut().find(|base| base.zxid >= restore) {
-            base.follows_restore = true;
+            base.follows_break = true;
         }
     }
 }

@@ -25,8 +25,8 @@ pub struct Base {
     pub time_ms: i64,
     /// The size of the snapshot.
     pub bytes: u64,
-    /// Whether there may be a restore between the previous base and this one.
-    pub follows_restore: bool,
+    /// Whether there may be a restore between the previous base and this one, or the clock went back there.
+    pub follows_break: bool,
 }
 
 /// The limits of the archive. By default it keeps nothing.
@@ -65,14 +65,15 @@ impl Retention {
                 base.time_ms.abs_diff(last.time_ms) >= self.duration_ms / TIME_STEPS
                     || log_after(last.zxid) - log_after(base.zxid) >= base.bytes.max(bytes_max / SPACE_STEPS)
             };
-            if base.follows_restore || kept.last().is_none_or(is_a_step) {
+            if base.follows_break || kept.last().is_none_or(is_a_step) {
                 kept.push(*base);
             }
         }
         let expired_ms = self.horizon_ms(now_ms);
         while !kept.is_empty() {
             let next_ms = kept.get(1).map_or(end_ms, |next| next.time_ms);
-            if next_ms > expired_ms && bytes_of(&kept) <= bytes_max {
+            // The next base may have its time from a clock that was behind.
+            if next_ms.max(kept[0].time_ms) > expired_ms && bytes_of(&kept) <= bytes_max {
                 break;
             }
             kept.remove(0);
@@ -105,7 +106,7 @@ mod tests {
         let mut segments = Vec::new();
         for hour in 1..hours {
             let now_ms = (hour as i64 + 1) * HOUR_MS;
-            bases.push(Base { zxid: Zxid(hour), time_ms: now_ms - HOUR_MS, bytes: 100, follows_restore: false });
+            bases.push(Base { zxid: Zxid(hour), time_ms: now_ms - HOUR_MS, bytes: 100, follows_break: false });
             segments.push((Zxid(hour + 1), log_bytes));
             bases = THREE_DAYS.select(&bases, &segments, now_ms, free_bytes, now_ms);
         }
@@ -139,9 +140,15 @@ mod tests {
 
     #[test]
     fn snapshot_after_a_restore_stays() {
-        let base = |zxid| Base { zxid: Zxid(zxid), time_ms: HOUR_MS, bytes: 10, follows_restore: zxid == 3 };
+        let base = |zxid| Base { zxid: Zxid(zxid), time_ms: HOUR_MS, bytes: 10, follows_break: zxid == 3 };
         let bases = [1, 2, 3, 4].map(base);
         assert_eq!(THREE_DAYS.select(&bases, &[], HOUR_MS, 9_000, HOUR_MS), [1, 3].map(base));
+    }
+
+    #[test]
+    fn snapshot_from_a_clock_that_was_behind_expires_no_earlier_one() {
+        let bases = [Base { zxid: Zxid(1), time_ms: 900 * HOUR_MS, ..Base::default() }];
+        assert_eq!(THREE_DAYS.select(&bases, &[], HOUR_MS, 9_000, 901 * HOUR_MS), bases);
     }
 
     #[test]
