@@ -57,7 +57,9 @@ impl<'a> Etcd<'a> {
     pub(crate) fn start_three(program: &Path, dir: &Path) -> [Etcd<'a>; 3] {
         let peers = [(); 3].map(|()| free_address().to_string());
         let mut members = [0, 1, 2].map(|at| Etcd::spawn(program, &dir.join(format!("etcd-{at}")), None, &peers, at));
-        members.iter_mut().for_each(Etcd::wait_until_serving);
+        for member in &mut members {
+            member.wait_until_serving();
+        }
         members.sort_by_cached_key(Etcd::leads);
         members
     }

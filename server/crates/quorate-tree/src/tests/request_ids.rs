@@ -250,7 +250,9 @@ fn results_of_a_tenant_replace_no_others() {
     };
     assert!(!lookup(&results, RequestFingerprint { operation: 3, ..fingerprint(TENANT, 2) }), "another write");
     assert!(!lookup(&results, fingerprint(OTHER, 2)), "another caller");
-    (1..=EVICTED_MAX as u64).for_each(|later| store(&mut results, TENANT, last + later));
+    for later in 1..=EVICTED_MAX as u64 {
+        store(&mut results, TENANT, last + later);
+    }
     assert_eq!([2, 3].map(|client| lookup(&results, fingerprint(TENANT, client))), [false, true]);
 }
 
